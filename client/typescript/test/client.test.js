@@ -40,7 +40,9 @@ test('three photos are done once, over a network that loses every answer', async
   assert.equal(job.status, 'done')
   assert.equal(job.download_urls.length, 3)
 
-  assert.deepEqual(told.filter((e) => e.event === 'item' && e.data.status === 'done').map((e) => e.data.idx).sort(), [0, 1, 2])
+  // What is done before the stream begins stands in its snapshot.
+  const items = told.flatMap((e) => (e.event === 'snapshot' ? e.data.job.items : e.event === 'item' ? [e.data] : []))
+  assert.deepEqual(items.filter((i) => i.status === 'done').map((i) => i.idx).sort(), [0, 1, 2])
   assert.equal(told.filter((e) => e.event === 'snapshot').length, 1, 'after a cut a stream goes on')
   assert.equal(network.asked.get('POST /jobs'), 2)
   assert.equal(had - (await credits(stoker)), 3)
