@@ -28,7 +28,7 @@ const (
 var problemWords = map[string]client.Problem{
 	"diverged":           {Level: critical, Page: "overview", Text: "The nodes hold different states ({why}): nothing is spent.", Remedy: "`stoker verify` names the odd node; docs/runbooks.md, “A node diverges”."},
 	"cut_off":            {Level: critical, Page: "overview", Text: "This node, {node}, hears {alive} of {voters} members and knows no leader: the others are down, or it is cut off from them.", Remedy: "Ask another node. If that has a leader, look at the network between the cluster ports; if not, start the members that are down."},
-	"no_leader":          {Level: critical, Page: "overview", Text: "No node leads: writes wait.", Remedy: "An election takes about a second. If this stays, look at the members' logs and the network between their cluster ports."},
+	"no_leader":          {Level: critical, Page: "overview", Text: "This node, {node}, knows no leader: writes wait.", Remedy: "An election takes about a second. If this stays, look at the members' logs and the network between their cluster ports."},
 	"node_down":          {Level: warning, Page: "overview", Text: "{node} has not answered for {for}. {writes}", Remedy: "Start it again, or replace it; if it runs, look at the network between the cluster ports: docs/runbooks.md, “One node is lost”."},
 	"node_behind":        {Level: warning, Page: "overview", Text: "{node} answers and does not keep up.", Remedy: "Look at its disk and its network."},
 	"disk_full":          {Level: critical, Page: "overview", Text: "The disk of {node} is full: {free} are free.", Remedy: "Delete what is not Stoker's, or enlarge the disk; it goes on by itself."},
@@ -121,7 +121,7 @@ func (f *facts) cluster() (all []client.Problem) {
 		if f.pilot.Alive < f.pilot.Quorum {
 			all = append(all, problem("cut_off", "node", f.status.Node, "alive", strconv.Itoa(f.pilot.Alive), "voters", strconv.Itoa(f.pilot.Voters)))
 		} else {
-			all = append(all, problem("no_leader"))
+			all = append(all, problem("no_leader", "node", f.status.Node))
 		}
 	}
 	versions := map[string][]string{} // their nodes

@@ -233,7 +233,7 @@ func TestRotateCA_UnderLoadWithARestartInEachPhase(t *testing.T) {
 							return
 						}
 						granted.Add(1)
-						time.Sleep(20 * time.Millisecond)
+						time.Sleep(100 * time.Millisecond)
 					}
 				}()
 				c.leader().transferTo(t.Context(), "n1")

@@ -90,7 +90,7 @@ function LogIn({ enter, over, speak }) {
     event.preventDefault();
     try {
       enter(await call('POST', '/admin/session', { token: new FormData(event.target).get('token') }));
-    } catch (e) { setError(e); }
+    } catch (e) { setError(e.status === 503 ? new Error(t('login.alone')) : e); }
   };
   return html`<main class="login"><h1>Stoker</h1>
     ${over && html`<p role="status">${t('login.over')}</p>`}

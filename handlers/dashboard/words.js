@@ -2,7 +2,7 @@
 const en = {
   overview: 'Overview', jobs: 'Jobs', queue: 'Queue', workers: 'Workers', users: 'Users', config: 'Configuration', webhooks: 'Webhooks', audit: 'Audit', tail: 'Live', api: 'API',
   login: 'Log in', logout: 'Log out', 'login.ask': 'An operator’s token', 'login.help': 'It is in operator.toml, or made by: stoker access create',
-  'login.over': 'The log-in has ended. Log in again.', skip: 'Skip to content', language: '한국어', done: 'Done', back: 'Back', newer: 'Newer', older: 'Older', loading: 'Loading …', search: 'Search', all: 'all', none: 'none', forbidden: 'Your token may only look.',
+  'login.over': 'The log-in has ended. Log in again.', 'login.alone': 'This node knows no leader. Log in on another node.', skip: 'Skip to content', language: '한국어', done: 'Done', back: 'Back', newer: 'Newer', older: 'Older', loading: 'Loading …', search: 'Search', all: 'all', none: 'none', forbidden: 'Your token may only look.',
   cluster: 'Cluster', members: 'Members', leader: 'Leader', node: 'Node', role: 'Role', lag: 'Behind', entries: 'entries', version: 'Version', disk: 'Disk free', contact: 'Heard of', noleader: 'no leader', asseenby: 'as seen by', uptodate: 'up to date', ago: 'ago', whole: 'all of it', changed: 'Changed', inwork: 'In work', alljobs: 'all jobs', retrying: 'Waiting to be retried', kicked: 'Tried again in',
   ready: 'Ready items', leases: 'Leases', dead: 'Dead letters', waiting: 'Waiting workers', grants: 'Grants', 'per.second': '/s', state: 'State',
   'chart.requests': 'Requests', 'chart.commit': 'Commit latency', 'chart.queue': 'Queue', 'chart.items': 'Items finished', 'series.requests': 'requests', 'series.done': 'done', 'series.failed': 'failed', 'series.ready': 'ready', 'series.leases': 'leases',
@@ -25,7 +25,7 @@ const en = {
 const ko = {
   overview: '개요', jobs: '작업', queue: '대기열', workers: '워커', users: '사용자', config: '설정', webhooks: '웹훅', audit: '감사 기록', tail: '실시간', api: 'API',
   login: '로그인', logout: '로그아웃', 'login.ask': '운영자 토큰', 'login.help': 'operator.toml 에 있거나 다음으로 만듭니다: stoker access create',
-  'login.over': '로그인이 끝났습니다. 다시 로그인하세요.', skip: '본문으로 건너뛰기', language: 'English', done: '완료했습니다', back: '돌아가기', newer: '더 최근', older: '더 이전', loading: '불러오는 중 …', search: '찾기', all: '전체', none: '없음', forbidden: '이 토큰은 보기만 할 수 있습니다.',
+  'login.over': '로그인이 끝났습니다. 다시 로그인하세요.', 'login.alone': '이 노드는 리더를 모릅니다. 다른 노드에서 로그인하세요.', skip: '본문으로 건너뛰기', language: 'English', done: '완료했습니다', back: '돌아가기', newer: '더 최근', older: '더 이전', loading: '불러오는 중 …', search: '찾기', all: '전체', none: '없음', forbidden: '이 토큰은 보기만 할 수 있습니다.',
   cluster: '클러스터', members: '구성원', leader: '리더', node: '노드', role: '역할', lag: '뒤처짐', entries: '항목', version: '버전', disk: '디스크 여유', contact: '마지막 응답', noleader: '리더 없음', asseenby: '이 노드가 보는 대로:', uptodate: '최신', ago: '전', whole: '전체 보기', changed: '바뀐 것', inwork: '작업 중', alljobs: '모든 작업', retrying: '재시도 대기', kicked: '다시 시도한 작업:',
   ready: '대기 항목', leases: '임대', dead: '실패 보관함', waiting: '기다리는 워커', grants: '할당', 'per.second': '초당', state: '상태',
   'chart.requests': '요청', 'chart.commit': '커밋 지연', 'chart.queue': '대기열', 'chart.items': '끝난 항목', 'series.requests': '요청', 'series.done': '완료', 'series.failed': '실패', 'series.ready': '대기', 'series.leases': '임대',
@@ -51,7 +51,7 @@ const ko = {
 const koProblems = {
   diverged: ['노드들의 상태가 서로 다릅니다({why}). 크레딧을 쓰지 않습니다.', '`stoker verify` 가 다른 노드를 알려 줍니다.'],
   cut_off: ['이 노드 {node} 는 {voters}개 중 {alive}개만 들을 수 있고 리더를 모릅니다.', '다른 노드에 물어보세요. 거기에 리더가 있으면 클러스터 포트 사이의 네트워크를 보고, 없으면 멈춘 노드를 시작하세요.'],
-  no_leader: ['리더가 없습니다. 쓰기가 기다립니다.', '선출은 1초쯤 걸립니다. 계속되면 노드의 로그와 노드 사이의 네트워크를 보세요.'],
+  no_leader: ['이 노드 {node} 는 리더를 모릅니다. 쓰기가 기다립니다.', '선출은 1초쯤 걸립니다. 계속되면 노드의 로그와 노드 사이의 네트워크를 보세요.'],
   node_down: ['{node} 가 {for} 동안 응답하지 않습니다.[ {tolerance}개 더 멈추어도 쓰기는 계속됩니다.]', '다시 시작하거나 교체하세요. 실행 중이면 클러스터 포트 사이의 네트워크를 보세요.'],
   node_behind: ['{node} 가 응답하지만 따라오지 못합니다.', '디스크와 네트워크를 보세요.'],
   disk_full: ['{node} 의 디스크가 가득 찼습니다. 여유 {free}.', 'Stoker 의 것이 아닌 파일을 지우거나 디스크를 늘리세요.'],

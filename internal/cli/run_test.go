@@ -22,8 +22,13 @@ var testTime = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 // command runs one command line in an empty folder of its own.
 func command(t *testing.T, hooks Hooks, args ...string) (code int, out, err string) {
 	t.Helper()
+	return commandWithin(t.Context(), hooks, args...)
+}
+
+// commandWithin is command for as long as ctx lasts.
+func commandWithin(ctx context.Context, hooks Hooks, args ...string) (code int, out, err string) {
 	var stdout, stderr bytes.Buffer
-	code = run(&shell{ctx: t.Context(), out: &stdout, err: &stderr, hooks: hooks, now: func() time.Time { return testTime }}, args)
+	code = run(&shell{ctx: ctx, out: &stdout, err: &stderr, hooks: hooks, now: func() time.Time { return testTime }}, args)
 	return code, stdout.String(), stderr.String()
 }
 

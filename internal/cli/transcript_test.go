@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/akfldk1028/stoker/internal/cli/table"
 )
@@ -23,6 +25,16 @@ type node struct{ answers map[string]string }
 func (n *node) on(line string) {
 	call, answer, _ := strings.Cut(line, " => ")
 	n.answers[call] = answer
+}
+
+// patience is how long a command may take. A node that answers 503 is asked again until that is over.
+func (n *node) patience() time.Duration {
+	for _, answer := range n.answers {
+		if strings.HasPrefix(answer, "503 ") {
+			return 3 * time.Second
+		}
+	}
+	return time.Minute
 }
 
 func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +101,9 @@ func replay(t *testing.T, script string) string {
 		if rest, ok := strings.CutPrefix(line, "on "); ok {
 			n.on(rest)
 		} else if rest, ok := strings.CutPrefix(line, "$ stoker "); ok {
-			code, stdout, stderr := command(t, Hooks{}, split(rest)...)
+			ctx, cancel := context.WithTimeout(t.Context(), n.patience())
+			code, stdout, stderr := commandWithin(ctx, Hooks{}, split(rest)...)
+			cancel()
 			said := strings.ReplaceAll(stdout+stderr, strings.TrimPrefix(server.URL, "http://"), "NODE")
 			out.WriteString(strings.ReplaceAll(said, "\n\n", "\n.\n"))
 			if code != 0 {
