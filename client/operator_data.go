@@ -32,9 +32,9 @@ type SQLEnd struct {
 
 // SQLRows is an answer on its way. Close it.
 type SQLRows struct {
-	Columns []string
-	Index   uint64 // of the state that it is of
-	End     SQLEnd // once Next has said io.EOF
+	Columns []string `json:"columns"`
+	Index   uint64   `json:"index"` // of the state that it is of
+	End     SQLEnd   `json:"-"`     // once Next has said io.EOF
 
 	lines lineReader
 }
@@ -58,14 +58,9 @@ func (o *Operator) SQL(ctx context.Context, q SQLQuery) (*SQLRows, error) {
 		return nil, err
 	}
 	rows := &SQLRows{lines: newLineReader(stream)}
-	head := struct {
-		Columns []string `json:"columns"`
-		Index   uint64   `json:"index"`
-	}{}
-	if err := rows.lines.head(&head); err != nil {
+	if err := rows.lines.head(rows); err != nil {
 		return nil, errors.Join(err, stream.Close())
 	}
-	rows.Columns, rows.Index = head.Columns, head.Index
 	return rows, nil
 }
 
@@ -99,12 +94,15 @@ type SQLExport struct {
 
 // SQLTable is one of them.
 type SQLTable struct {
-	Name    string   `json:"name"`
-	Key     []string `json:"key"` // columns that tell its rows apart
-	Columns []struct {
-		Name string `json:"name"`
-		Type string `json:"type"`
-	} `json:"columns"`
+	Name    string      `json:"name"`
+	Key     []string    `json:"key"` // columns that tell its rows apart
+	Columns []SQLColumn `json:"columns"`
+}
+
+// SQLColumn is a column of an SQLTable.
+type SQLColumn = struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
 }
 
 // SQLExport begins an export.

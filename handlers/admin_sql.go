@@ -54,20 +54,6 @@ var codeOf = map[query.FaultKind]fsm.Code{query.Wrong: sqlError, query.ReadOnly:
 // retrySQL is what somebody is told who finds the places taken, in seconds.
 const retrySQL = 2
 
-// sqlHead is the first line of an answer, sqlEnd the last; between them each row
-// is an array. An answer without its last line is not whole.
-type sqlHead struct {
-	Columns []string `json:"columns"`
-	Index   uint64   `json:"index"` // of the state that it is of
-}
-
-type sqlEnd struct {
-	Rows      int     `json:"rows"`
-	Read      int64   `json:"rows_read"` // of the tables
-	Truncated bool    `json:"truncated"` // there were more rows than max_rows
-	TookMS    float64 `json:"took_ms"`
-}
-
 // adminSQL answers a statement, a row a line. What is wrong with it by the time of
 // its first row is answered as everywhere; later an error takes the last line's place.
 func (s *Server) adminSQL(c *call, in client.SQLRequest) (none sent, err error) {
@@ -101,12 +87,12 @@ func (s *Server) adminSQL(c *call, in client.SQLRequest) (none sent, err error) 
 		done()
 		return none, sqlRefusal(err)
 	}
-	head := sqlHead{rows.Columns(), v.Index()}
+	head := client.SQLRows{Columns: rows.Columns(), Index: v.Index()}
 	c.lines(func(w *lineWriter) error {
 		defer done()
 		defer rows.Close()
 		var err error // the handler's own may be read by now
-		end := sqlEnd{}
+		end := client.SQLEnd{}
 		if err := w.line(head); err != nil {
 			return err
 		}
@@ -128,26 +114,7 @@ func (s *Server) adminSQL(c *call, in client.SQLRequest) (none sent, err error) 
 	return none, nil
 }
 
-// exportHead is the first line of an export. Then comes, for each table, a line
-// with its name and its rows, each an array.
-type exportHead struct {
-	Epoch  uint64        `json:"epoch"`
-	Index  uint64        `json:"index"`
-	Tables []exportTable `json:"tables"`
-}
-
-type exportTable struct {
-	Name    string         `json:"name"`
-	Key     []string       `json:"key"`
-	Columns []exportColumn `json:"columns"`
-}
-
-type exportColumn struct {
-	Name string `json:"name"`
-	Type string `json:"type"`
-}
-
-// adminExport streams all tables of one state.
+// adminExport streams all tables of one state: a head, then for each table a line with its name, and its rows.
 func (s *Server) adminExport(c *call, _ nothing) (none sent, err error) {
 	leave, err := s.desk.Enter(c)
 	if err != nil {
@@ -158,11 +125,11 @@ func (s *Server) adminExport(c *call, _ nothing) (none sent, err error) {
 		leave()
 		return none, err
 	}
-	head := exportHead{Epoch: v.Epoch(), Index: v.Index()}
+	head := client.SQLExport{Epoch: v.Epoch(), Index: v.Index()}
 	for _, t := range query.Tables {
-		e := exportTable{Name: t.Name, Key: t.Key}
+		e := client.SQLTable{Name: t.Name, Key: t.Key}
 		for _, col := range t.Columns {
-			e.Columns = append(e.Columns, exportColumn{col.Name, string(col.Kind)})
+			e.Columns = append(e.Columns, client.SQLColumn{Name: col.Name, Type: string(col.Kind)})
 		}
 		head.Tables = append(head.Tables, e)
 	}
@@ -175,7 +142,7 @@ func (s *Server) adminExport(c *call, _ nothing) (none sent, err error) {
 		if err := w.line(head); err != nil {
 			return err
 		}
-		end := sqlEnd{}
+		end := client.SQLEnd{}
 		for _, t := range query.Tables {
 			if err := w.line(map[string]string{"table": t.Name}); err != nil {
 				return err

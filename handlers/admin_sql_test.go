@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/query"
 )
 
@@ -32,7 +33,7 @@ func TestSQL(t *testing.T) {
 	if got.header.Get(headerIndex) == "" || got.header.Get("Content-Type") != "application/x-ndjson" {
 		t.Error(got.header)
 	}
-	var last struct{ End sqlEnd }
+	var last struct{ End client.SQLEnd }
 	if err := json.Unmarshal([]byte(lines[2]), &last, json.MatchCaseInsensitiveNames(true)); err != nil || last.End.Rows != 1 || last.End.Read != 1 || last.End.Truncated {
 		t.Errorf("%s %v", lines[2], err)
 	}
@@ -100,7 +101,7 @@ func TestSQL_export(t *testing.T) {
 	h := newHouse(t)
 	h.signUp("free")
 	lines := sqlLines(t, h.do(ask{method: "GET", path: "/admin/sql/export", token: adminToken}))
-	var head exportHead
+	var head client.SQLExport
 	if err := json.Unmarshal([]byte(lines[0]), &head); err != nil || len(head.Tables) != len(query.Tables) || head.Index == 0 {
 		t.Fatalf("%s %v", lines[0], err)
 	}

@@ -156,16 +156,11 @@ func (c *call) idem() (*fsm.Idem, error) {
 // view opens the state that the client asked for: linearizable unless it says
 // otherwise. It is closed when the call ends. A user of the app must be in it.
 func (c *call) view() (*fsm.View, error) {
-	how, err := c.consistency()
-	if err != nil {
-		return nil, err
-	}
-	v, err := c.s.node.Read(c, how)
+	v, err := c.pin()
 	if err != nil {
 		return nil, err
 	}
 	c.views = append(c.views, v)
-	c.token = tokenText(v.Epoch(), v.Index())
 	if c.user != "" {
 		if _, err := c.account(v); err != nil {
 			return nil, err
