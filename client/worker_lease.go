@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 )
@@ -238,8 +239,9 @@ func (l *lease) jot(added bool) {
 	l.spooling.Lock()
 	defer l.spooling.Unlock()
 	l.mu.Lock()
-	unsent := slices.SortedFunc(maps.Values(l.unsent), func(a, b ItemResult) int { return a.Idx - b.Idx })
+	unsent := slices.Collect(maps.Values(l.unsent))
 	l.mu.Unlock()
+	sort.Slice(unsent, func(i, j int) bool { return unsent[i].Idx < unsent[j].Idx })
 	var err error
 	switch {
 	case len(unsent) == 0:
@@ -261,7 +263,7 @@ func (l *lease) progress() (changed []Progress) {
 			changed = append(changed, Progress{Idx: idx, Percent: int(now)})
 		}
 	}
-	slices.SortFunc(changed, func(a, b Progress) int { return a.Idx - b.Idx })
+	sort.Slice(changed, func(i, j int) bool { return changed[i].Idx < changed[j].Idx })
 	return changed
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -106,9 +107,7 @@ var failingFor = []time.Duration{30 * time.Second, 2 * time.Minute}
 func (f *facts) problems() []client.Problem {
 	found := slices.Concat(f.cluster(), f.work(), f.care())
 	rank := []string{critical, warning, notice}
-	slices.SortStableFunc(found, func(a, b client.Problem) int {
-		return cmp.Compare(slices.Index(rank, a.Level), slices.Index(rank, b.Level))
-	})
+	sort.SliceStable(found, func(i, j int) bool { return slices.Index(rank, found[i].Level) < slices.Index(rank, found[j].Level) })
 	return found
 }
 
@@ -266,7 +265,7 @@ func (s *Server) problems(v *fsm.View, status client.ClusterStatus) []client.Pro
 		}
 		f.waiting = append(f.waiting, w)
 	}
-	slices.SortFunc(f.waiting, func(a, b waitingPreset) int { return cmp.Compare(a.preset, b.preset) })
+	sort.Slice(f.waiting, func(i, j int) bool { return f.waiting[i].preset < f.waiting[j].preset })
 	for _, w := range v.Workers() {
 		if w.GrantedAt > 0 && (f.last == nil || w.GrantedAt > f.last.GrantedAt) {
 			f.last = &w

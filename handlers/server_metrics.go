@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 )
 
 // metrics are the public port's numbers. Their labels are of the table of routes
@@ -76,9 +77,9 @@ func (s *Server) showMetrics(c *call, _ nothing) (none sent, err error) {
 	}
 	format := expfmt.NewFormat(expfmt.TypeTextPlain)
 	var text strings.Builder
-	out := expfmt.NewEncoder(&text, format)
 	for _, f := range families {
-		if err := out.Encode(f); err != nil {
+		// expfmt.NewEncoder would link the formats that are not served, too.
+		if _, err := expfmt.MetricFamilyToText(&text, model.EscapeMetricFamily(f, format.ToEscapingScheme())); err != nil {
 			return none, err
 		}
 	}

@@ -1,12 +1,12 @@
 package history
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"math"
 	"os"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -68,7 +68,7 @@ func (s *Sample) Commit(q float64) (seconds float64, ok bool) {
 		}
 		return b.Most
 	}
-	slices.SortFunc(buckets, func(a, b CommitBucket) int { return cmp.Compare(bound(a), bound(b)) })
+	sort.Slice(buckets, func(i, j int) bool { return bound(buckets[i]) < bound(buckets[j]) })
 	total := 0.0
 	for _, b := range buckets {
 		total += b.Count

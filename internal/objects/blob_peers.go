@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -55,7 +56,7 @@ func (p *peers) order(b Blob, members []string) []string {
 		}
 		return 0
 	}
-	slices.SortStableFunc(members, func(a, b string) int { return bad(a) - bad(b) })
+	sort.SliceStable(members, func(i, j int) bool { return bad(members[i]) < bad(members[j]) })
 	return members
 }
 

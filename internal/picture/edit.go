@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -90,7 +91,7 @@ func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []
 		work := &canvas{regions: found, mask: mask, concept: uint8(i), mean: areas[i].mean}
 		apply(edits[name], work, img, out)
 	}
-	slices.SortStableFunc(report, func(a, b Region) int { return strings.Compare(a.Concept, b.Concept) })
+	sort.SliceStable(report, func(i, j int) bool { return report[i].Concept < report[j].Concept })
 	return out, report, nil
 }
 

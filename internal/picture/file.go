@@ -9,7 +9,6 @@ import (
 	"image/png"
 	"io"
 
-	scale "golang.org/x/image/draw"
 	_ "golang.org/x/image/webp" // image.Decode reads it then
 )
 
@@ -65,11 +64,12 @@ func WritePNG(w io.Writer, img image.Image, profile []byte) error {
 }
 
 // WritePreview writes img as a JPEG whose longer side is at most PreviewSize, with the [Profile] of its colours. Small pictures are not blown up.
-func WritePreview(w io.Writer, img image.Image, profile []byte) error {
-	b := img.Bounds()
-	width, height := fit(b.Dx(), b.Dy(), PreviewSize)
-	small := image.NewRGBA(image.Rect(0, 0, width, height))
-	scale.ApproxBiLinear.Scale(small, small.Rect, img, b, draw.Src, nil)
+func WritePreview(w io.Writer, img *image.RGBA, profile []byte) error {
+	g := shrink(img, PreviewSize)
+	small := image.NewRGBA(image.Rect(0, 0, g.w, g.h))
+	for i, c := range g.cell {
+		copy(small.Pix[4*i:], []uint8{uint8(c.r + 0.5), uint8(c.g + 0.5), uint8(c.b + 0.5), 255})
+	}
 	if profile != nil {
 		w = &inserting{w, 2, jpegWith(profile)}
 	}

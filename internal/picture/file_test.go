@@ -121,6 +121,23 @@ func TestPreview_Sizes(t *testing.T) {
 	}
 }
 
+// Stripes that are finer than a preview's pixels become their mean colour, not moiré.
+func TestPreview_AveragesFineDetail(t *testing.T) {
+	img := image.NewRGBA(image.Rect(0, 0, 4*PreviewSize, 32))
+	for i := 0; i < len(img.Pix); i += 4 * 4 {
+		copy(img.Pix[i:], []uint8{240, 160, 80, 255})
+	}
+	var file bytes.Buffer
+	must(t, WritePreview(&file, img, nil))
+	small, err := Decode(file.Bytes())
+	must(t, err)
+	for i, got := range small.Pix {
+		if want := []int{60, 40, 20, 255}[i%4]; int(got) < want-3 || int(got) > want+3 {
+			t.Fatalf("byte %d is %d, want %d", i, got, want)
+		}
+	}
+}
+
 func TestWritePNG_IsLossless(t *testing.T) {
 	img := Room(4, 200, 150)
 	var file bytes.Buffer

@@ -238,7 +238,7 @@ const farFetched = 8
 // findRegions gives every segment to a concept of the preset. Wanted concepts that no segment chose take the one
 // that fits them best from those that nobody asked for; shielded ones keep theirs.
 func findRegions(img *image.RGBA, list []habit, wanted, shielded []string) *regions {
-	g := shrink(img)
+	g := shrink(img, gridSize)
 	all := segments(g)
 	owner := make([]int, len(all))
 	held := make([]int, len(list)) // segments of each concept
@@ -446,10 +446,10 @@ type grid struct {
 	cell []rgb
 }
 
-func shrink(img *image.RGBA) *grid {
+func shrink(img *image.RGBA, limit int) *grid {
 	width, height := img.Rect.Dx(), img.Rect.Dy()
 	g := &grid{}
-	g.w, g.h = fit(width, height, gridSize)
+	g.w, g.h = fit(width, height, limit)
 	g.cell = make([]rgb, g.w*g.h)
 	sums := make([][4]uint32, g.w)
 	column := make([]int32, width) // which column of cells a pixel falls into
@@ -458,7 +458,7 @@ func shrink(img *image.RGBA) *grid {
 	}
 	for cy := range g.h {
 		clear(sums)
-		// A box's pixels are at most (MaxPixels/gridSize)·255, far below what 32 bits hold.
+		// A box's pixels are at most (MaxPixels/limit)·255, far below what 32 bits hold.
 		for y := (cy*height + g.h - 1) / g.h; y*g.h < (cy+1)*height; y++ {
 			row := img.Pix[y*img.Stride:][:4*width]
 			for x, cx := range column {

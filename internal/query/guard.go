@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -183,7 +184,7 @@ func didYouMean(name string, names []string) string {
 	near := slices.DeleteFunc(slices.Clone(names), func(n string) bool {
 		return distance(name, n) > max(1, len(name)/3) && !(len(name) > 2 && strings.Contains(n, name))
 	})
-	slices.SortStableFunc(near, func(a, b string) int { return distance(name, a) - distance(name, b) })
+	sort.SliceStable(near, func(i, j int) bool { return distance(name, near[i]) < distance(name, near[j]) })
 	near = slices.Compact(near)
 	if len(near) == 0 {
 		return ""

@@ -13,7 +13,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -186,7 +186,9 @@ func (d *Dump) busy() (jobs int, users []account) {
 			users = append(users, a)
 		}
 	}
-	slices.SortFunc(users, func(a, b account) int { return cmp.Or(b.Open-a.Open, strings.Compare(a.User, b.User)) })
+	sort.Slice(users, func(i, j int) bool {
+		return cmp.Or(users[j].Open-users[i].Open, strings.Compare(users[i].User, users[j].User)) < 0
+	})
 	return jobs, users
 }
 

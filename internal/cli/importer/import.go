@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -168,7 +169,7 @@ func (d *Dump) eventsOf(r *Report, u *user) {
 		u.Events = append(u.Events, e)
 	}
 	u.events = len(u.Events)
-	slices.SortStableFunc(u.Events, func(a, b client.OldEvent) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	sort.SliceStable(u.Events, func(i, j int) bool { return u.Events[i].CreatedAt.Before(u.Events[j].CreatedAt) })
 }
 
 // explain gives the user what it must have had before the first event, so that no balance was negative; with events that come to
@@ -251,7 +252,7 @@ func (d *Dump) inOrder(r *Report) []string {
 			all = append(all, line{id, at})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b line) int { return a.at.Compare(b.at) })
+	sort.SliceStable(all, func(i, j int) bool { return all[i].at.Before(all[j].at) })
 	ids := make([]string, len(all))
 	for i, l := range all {
 		ids[i] = l.id

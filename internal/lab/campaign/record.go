@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -108,7 +109,8 @@ func (x *campaign) record() *Record {
 	}
 	took := slices.Sorted(slices.Values(t.took))
 	r.P50, r.P99, r.Slowest = float64(report.Within(took, 50)), float64(report.Within(took, 99)), float64(report.Within(took, 100))
-	r.Gaps = slices.SortedFunc(slices.Values(t.gaps), func(a, b Gap) int { return int(b.Length - a.Length) })
+	r.Gaps = slices.Clone(t.gaps)
+	sort.Slice(r.Gaps, func(i, j int) bool { return r.Gaps[i].Length > r.Gaps[j].Length })
 	r.Gaps = r.Gaps[:min(len(r.Gaps), 10)]
 	x.stalls.mu.Lock()
 	r.Stalls = slices.Clone(x.stalls.all)

@@ -1,9 +1,9 @@
 package drive
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,7 +106,7 @@ func run(ctx context.Context, n int, span Span, each func(context.Context, int, 
 		r.ops = append(r.ops, ops...)
 		r.warm += d.early[i]
 	}
-	slices.SortFunc(r.ops, func(a, b op) int { return cmp.Compare(a.took, b.took) })
+	sort.Slice(r.ops, func(i, j int) bool { return r.ops[i].took < r.ops[j].took })
 	return r, nil
 }
 

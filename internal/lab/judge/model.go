@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 )
@@ -261,7 +262,7 @@ func (s state) with(j jobState) state {
 		s.jobs[at] = j
 	} else {
 		s.jobs = append(s.jobs, j)
-		slices.SortFunc(s.jobs, func(a, b jobState) int { return strings.Compare(a.id, b.id) })
+		sort.Slice(s.jobs, func(i, j int) bool { return s.jobs[i].id < s.jobs[j].id })
 	}
 	return s.seal()
 }
