@@ -17,7 +17,7 @@
 //   - Only loopback is dialled, and nothing is left behind: no process, no folder. What is fetched and kept, once, in the user's
 //     cache folder, are the programs of peers.
 //   - A peer is driven by its own client library and by the same loop (package drive), in a process of its own. It syncs its disk
-//     before it answers, unless its name says otherwise.
+//     before it answers, unless its name says otherwise. The service over PostgreSQL has Stoker's routes, and so its client.
 //
 // # Why not …
 //

@@ -27,6 +27,7 @@ import (
 // names here, so that they are part of this one.
 //
 //go:embed _peers/etcd/main.go _peers/etcd/mod.txt _peers/etcd/sum.txt _peers/nats/main.go _peers/nats/mod.txt _peers/nats/sum.txt
+//go:embed _peers/postgres/*.go _peers/postgres/*.txt
 var peerSources embed.FS
 
 // peerKind is a way to drive a peer.
@@ -35,14 +36,15 @@ type peerKind struct {
 	serve   []string // further arguments of its servers
 	load    []string // and of its clients
 	fills   bool     // its clients first make the work that they then do, so that what they cost cannot be told from that
+	ordered bool     // each server starts when the one before serves, and is asked to stop, since it cleans up
 }
 
 // peerKinds are what may be named with --against.
 var peerKinds = map[string]peerKind{
-	"etcd":         {"etcd", nil, []string{"--kind", "txn"}, false},
-	"etcd-put":     {"etcd", nil, []string{"--kind", "put"}, false},
-	"nats":         {"nats", []string{"--kind", "always"}, nil, true},
-	"nats-default": {"nats", []string{"--kind", "default"}, nil, true},
+	"etcd":         {program: "etcd", load: []string{"--kind", "txn"}},
+	"etcd-put":     {program: "etcd", load: []string{"--kind", "put"}},
+	"nats":         {program: "nats", serve: []string{"--kind", "always"}, fills: true},
+	"nats-default": {program: "nats", serve: []string{"--kind", "default"}, fills: true},
 }
 
 // peerProgram builds a peer's program, once: it is kept in the user's cache folder, under the sum of its source.
@@ -120,8 +122,8 @@ type peer struct {
 	servers []*local.Process
 }
 
-func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, name string) (_ system, err error) {
-	p := &peer{called: name, kind: peerKinds[name]}
+func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, name string, kind peerKind) (_ *peer, err error) {
+	p := &peer{called: name, kind: kind}
 	if p.program, err = peerProgram(ctx, p.kind.program); err != nil {
 		return nil, err
 	}
@@ -148,10 +150,13 @@ func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, name string) (_ syste
 			return nil, err
 		}
 		p.servers = append(p.servers, server)
-	}
-	if err := p.ready(ctx); err != nil {
-		p.stop()
-		return nil, fmt.Errorf("%s: %w", name, err)
+		if !kind.ordered && len(p.servers) < len(free) {
+			continue
+		}
+		if err := p.ready(ctx); err != nil {
+			p.stop()
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
 	}
 	return p, nil
 }
@@ -160,8 +165,8 @@ func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, name string) (_ syste
 func (p *peer) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("it did not start in a minute"))
 	defer cancel()
-	for i, host := range p.hosts {
-		if err := listens(ctx, host, p.servers[i]); err != nil {
+	for i, server := range p.servers {
+		if err := listens(ctx, p.hosts[i], server); err != nil {
 			return err
 		}
 	}
@@ -186,18 +191,26 @@ func listens(ctx context.Context, host string, p *local.Process) error {
 func (p *peer) name() string { return p.called }
 
 func (p *peer) stop() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
 	for _, s := range p.servers {
+		if p.kind.ordered {
+			_ = s.Stop(ctx) // it fails by killing the server
+		}
 		s.Kill()
 	}
 }
 
-func (p *peer) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
-	var took time.Duration // CPU of the clients' process
-	var pids []int
+func (p *peer) pids() (pids []int) {
 	for _, server := range p.servers {
 		pids = append(pids, server.Pid())
 	}
-	row, err := watch(pids, func() (row drive.Row, err error) {
+	return pids
+}
+
+func (p *peer) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
+	var took time.Duration // CPU of the clients' process
+	row, err := watch(p.pids(), func() (row drive.Row, err error) {
 		var out, wrong bytes.Buffer
 		cmd := exec.CommandContext(ctx, p.program, append([]string{
 			"load", "--nodes", strings.Join(p.hosts, ","), "--clients", strconv.Itoa(clients), "--warm", s.Warm.String(), "--for", s.For.String(),

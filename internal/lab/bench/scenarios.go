@@ -55,7 +55,8 @@ type Create struct {
 // Help says what is measured.
 func (*Create) Help() string {
 	return speedHelp(`Has clients create jobs of three pictures, each through its own node: a token is checked, credits are debited, a job, its items,
-a ledger row and a history row are made, on every node's disk, and three upload URLs are signed.`, "create", "etcd: a transaction that debits a counter if it is what was read, and puts a record")
+a ledger row and a history row are made, on every node's disk, and three upload URLs are signed.`, "create", "etcd: a transaction that debits a counter if it is what was read, and puts a record\n"+
+		"  postgres: the same request to a server over PostgreSQL, one statement, synced on a majority")
 }
 
 // Run measures and prints.
@@ -159,7 +160,8 @@ type Grants struct {
 // Help says what is measured.
 func (*Grants) Help() string {
 	return speedHelp(`Has workers take one item at a time and report it as done, each through its own node: two calls, a lease and a result.`, "grants",
-		"nats: a JetStream work queue with three replicas, fetch one and acknowledge it, with sync_interval always")
+		"nats: a JetStream work queue with three replicas, fetch one and acknowledge it, with sync_interval always\n"+
+			"  postgres: the same calls to a server over PostgreSQL, with SKIP LOCKED, each synced on a majority")
 }
 
 // Run measures and prints.
@@ -225,7 +227,8 @@ type Read struct {
 // Help says what is measured.
 func (*Read) Help() string {
 	return speedHelp(`Has clients read a job of three pictures, each through its own node. A linearizable read has the leader prove that it leads;
-many that come together share one proof.`, "read", "bare: a fasthttp server that answers as many bytes from memory")
+many that come together share one proof.`, "read", "bare: a fasthttp server that answers as many bytes from memory\n"+
+		"  postgres: the same request to a server over PostgreSQL, one statement on the primary")
 }
 
 // Run measures and prints.
@@ -263,10 +266,15 @@ func reading(consistency string) scenario {
 				asks[i].Index = index
 			}
 		}
-		return func(_ context.Context, client int) error {
-			return r.Wire.Do(client, asks[client], func(*fasthttp.Response) {})
-		}, 0, nil
+		return asking(r, asks), 0, nil
 	}}
+}
+
+// asking has each client repeat its request.
+func asking(r *rig.Rig, asks []rig.Request) drive.Do {
+	return func(_ context.Context, client int) error {
+		return r.Wire.Do(client, asks[client], func(*fasthttp.Response) {})
+	}
 }
 
 // Mixed is `stoker bench mixed`: reads and writes as an app has them.

@@ -23,7 +23,7 @@ type Speed struct {
 	Rounds   int           `default:"3" help:"Rounds; in each, all systems are measured in turn (${default})."`
 	Rate     float64       `help:"Begin so many operations a second, whether or not earlier ones are done, instead of one after another in each client."`
 	Nodes    int           `default:"3" help:"Nodes of the cluster, and of a peer's (${default})."`
-	Against  []string      `default:"bare" enum:"bare,etcd,etcd-put,nats,nats-default,none" help:"What to measure beside it: bare, a fasthttp server that answers as many bytes and does nothing; etcd (a transaction), etcd-put, nats (JetStream, sync_interval always) or nats-default, started beside it; none (${default})."`
+	Against  []string      `default:"bare" enum:"bare,etcd,etcd-put,nats,nats-default,postgres,none" help:"What to measure beside it: bare, a fasthttp server that answers as many bytes and does nothing; etcd (a transaction), etcd-put, nats (JetStream, sync_interval always) or nats-default, started beside it; postgres, a job service over PostgreSQL, which must be installed; none (${default})."`
 	Operator string        `type:"existingfile" metavar:"FILE" help:"Measure this cluster, which runs already, instead of starting one. Users named bench stay in it."`
 	Plan     string        `default:"bench" help:"With --operator: the plan of the users that are made; it must allow what is done (${default})."`
 	Binary   string        `type:"existingfile" metavar:"FILE" help:"Program of the nodes (this one)."`
@@ -104,6 +104,11 @@ func (s *Speed) run(ctx context.Context, out io.Writer, what scenario) (err erro
 	if err := s.check(); err != nil {
 		return err
 	}
+	if slices.Contains(s.Against, postgresName) {
+		if _, err := findPostgres(what.name); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Limit, fmt.Errorf("it took longer than %s", s.Limit))
 	defer cancel()
 	if err := rig.RaiseFiles(8*slices.Max(s.Clients) + 1024); err != nil {
@@ -153,8 +158,10 @@ func (s *Speed) compare(ctx context.Context, r *rig.Rig, what scenario) (f *Spee
 			continue
 		case bareName:
 			beside, err = s.startBare(ctx, r, what.bare)
+		case postgresName:
+			beside, err = s.startPostgres(ctx, r, what.name)
 		default:
-			beside, err = s.startPeer(ctx, r, name)
+			beside, err = s.startPeer(ctx, r, name, peerKinds[name])
 		}
 		if err != nil {
 			return nil, err

@@ -41,6 +41,9 @@ func (o *ours) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, erro
 	if err != nil {
 		return SpeedRun{}, fmt.Errorf("preparing: %w", err)
 	}
+	if err := o.rig.AwaitCopies(ctx); err != nil {
+		return SpeedRun{}, err
+	}
 	synced, err := o.rig.Syncs(ctx)
 	if err != nil {
 		return SpeedRun{}, err
@@ -51,7 +54,7 @@ func (o *ours) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, erro
 	}
 	now, err := o.rig.Syncs(ctx)
 	run.Syncs = (now - synced) / float64(run.All)
-	return run, err
+	return run, errors.Join(err, o.rig.AwaitCopies(ctx)) // nor shall the next system pay for them
 }
 
 // loop drives in the way that the flags say.

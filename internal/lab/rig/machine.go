@@ -54,6 +54,23 @@ func Used(pids []int) (u Usage) {
 	return u
 }
 
+// WithDescendants returns the processes, their children, and so on. Where there is no /proc it adds none.
+func WithDescendants(pids []int) (all []int) {
+	children := map[int][]int{}
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			parent := int(number(proc(pid, "status"), "PPid:"))
+			children[parent] = append(children[parent], pid)
+		}
+	}
+	all = append(all, pids...)
+	for i := 0; i < len(all); i++ {
+		all = append(all, children[all[i]]...)
+	}
+	return all
+}
+
 // Kinds of memory, as the kernel names them.
 const (
 	Resident = "VmRSS:"
@@ -100,6 +117,35 @@ func (r *Rig) Syncs(ctx context.Context) (n float64, err error) {
 		n += r.logSyncs*has["stoker_log_fsync_seconds_count"] + 2*has["stoker_state_flushes_total"]
 	}
 	return n, nil
+}
+
+// AwaitCopies waits until no node pulls copies of pictures. An upload is acknowledged with two; the third would be charged to whatever is
+// measured next. It does not wait for a cluster that is not ours.
+func (r *Rig) AwaitCopies(ctx context.Context) error {
+	// A node whose queue was full looks again after a second, and records its copies half a second after it made them.
+	const quiet = 1500 * time.Millisecond
+	if r.Cluster == nil {
+		return nil
+	}
+	for busy := (time.Time{}); ; {
+		var missing, pulled float64
+		for _, node := range r.Cluster.Nodes {
+			has, err := r.Metrics(ctx, node)
+			if err != nil {
+				return err
+			}
+			missing, pulled = missing+has["stoker_blobs_missing"], pulled+has["stoker_blob_pulled_total"]
+		}
+		if missing > 0 || pulled != r.pulled {
+			busy, r.pulled = time.Now(), pulled
+		}
+		if time.Since(busy) > quiet {
+			return nil
+		}
+		if err := Pause(ctx, 250*time.Millisecond); err != nil {
+			return fmt.Errorf("waiting for %.0f copies of pictures: %w", missing, err)
+		}
+	}
 }
 
 // Metrics are those of a node's that have no labels.

@@ -34,8 +34,9 @@ type Rig struct {
 	Nodes   []*client.Client // each speaks to one node alone
 	Wire    *Wire
 
-	plan     string // of the users that are made
-	kept     bool   // the folder is the caller's and stays
+	plan     string  // of the users that are made
+	kept     bool    // the folder is the caller's and stays
+	pulled   float64 // copies of pictures that the nodes had pulled when AwaitCopies last looked
 	logSyncs float64
 }
 

@@ -1,0 +1,108 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+
+	"github.com/akfldk1028/stoker/internal/lab/drive"
+	"github.com/akfldk1028/stoker/internal/lab/rig"
+)
+
+const postgresName = "postgres"
+
+// postgres is the job service of _peers/postgres. It has Stoker's routes, so Stoker's client drives it.
+type postgres struct {
+	*peer
+	scenario string
+	rig      rig.Rig // only its client
+}
+
+// findPostgres returns the folder of PostgreSQL's server programs, or why a scenario cannot be measured against it.
+func findPostgres(scenario string) (string, error) {
+	switch {
+	case scenario != "create" && scenario != "read" && scenario != "grants":
+		return "", errors.New("--against postgres measures create, read and grants, without --cancel, --one-user or --consistency")
+	case runtime.GOOS != "linux":
+		return "", errors.New("--against postgres needs Linux")
+	}
+	path, err := exec.LookPath("initdb")
+	if err != nil {
+		versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // Debian keeps them out of PATH
+		if len(versions) == 0 {
+			return "", errors.New("--against postgres needs PostgreSQL 13 or later: install it (on Debian: apt-get install postgresql), or add the folder of its initdb to PATH")
+		}
+		path = versions[len(versions)-1]
+	}
+	path, err = filepath.EvalSymlinks(path)
+	return filepath.Dir(path), err
+}
+
+func (s *Speed) startPostgres(ctx context.Context, r *rig.Rig, scenario string) (system, error) {
+	programs, err := findPostgres(scenario)
+	if err != nil {
+		return nil, err
+	}
+	p := &postgres{scenario: scenario}
+	if p.peer, err = s.startPeer(ctx, r, postgresName, peerKind{program: postgresName, serve: []string{"--kind", programs}, ordered: true}); err != nil {
+		return nil, err
+	}
+	secret, err := os.ReadFile(r.File(filepath.Join(postgresName, "secret")))
+	if err != nil {
+		p.stop()
+		return nil, err
+	}
+	p.rig.Wire, p.rig.Where.WorkerToken = rig.NewWire(p.hosts...), string(secret)
+	return p, nil
+}
+
+func (p *postgres) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
+	do, err := p.prepare(clients, s.stocked)
+	if err != nil {
+		return SpeedRun{}, fmt.Errorf("preparing: %w", err)
+	}
+	run, err := watch(rig.WithDescendants(p.pids()), func() (drive.Row, error) { return s.loop(ctx, clients, s.stocked, do) })
+	run.PeakMB = 0 // a node is many processes that share memory
+	return run, err
+}
+
+// prepare makes users and jobs as the scenario does for Stoker, and returns what each client does.
+func (p *postgres) prepare(clients, items int) (drive.Do, error) {
+	r := &p.rig
+	var users struct{ Tokens []string }
+	if err := r.Wire.Call(0, "POST", "/bench/users", r.Where.WorkerToken, fmt.Appendf(nil, `{"users":%d}`, max(crowd, clients)), &users); err != nil {
+		return nil, err
+	}
+	token := func(i int) string { return users.Tokens[i%len(users.Tokens)] }
+	switch p.scenario {
+	case "create":
+		turns := make([]int, clients)
+		return func(_ context.Context, client int) error {
+			turns[client]++
+			_, err := r.Wire.Exchange(client, "POST", "/jobs", token(client+turns[client]*clients), threePictures)
+			return err
+		}, nil
+	case "read":
+		asks := make([]rig.Request, clients)
+		for i := range asks {
+			job, err := r.Create(i, &rig.User{Token: token(i)}, threePictures)
+			if err != nil {
+				return nil, err
+			}
+			asks[i] = rig.Request{Method: "GET", Path: "/jobs/" + job, Token: token(i)}
+		}
+		return asking(r, asks), nil
+	}
+	for i := 0; i*jobSize < items; i++ {
+		if _, err := r.Create(i, &rig.User{Token: token(i)}, rig.Order(jobSize)); err != nil {
+			return nil, err
+		}
+	}
+	_, err := r.Wire.Exchange(0, "POST", "/bench/queue", r.Where.WorkerToken, nil)
+	polls := rig.Polls(clients)
+	return func(_ context.Context, client int) error { return r.Work(client, polls[client]) }, err
+}
