@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"github.com/akfldk1028/stoker/store"
 )
 
 // Command is something that somebody asks of the machine; A is the type of its
@@ -37,7 +39,7 @@ func register[C Command[A], A any](kind uint16, name string) row {
 	if _, grows := any(*new(C)).(sized); grows {
 		rows = func(v outlook, body []byte) int {
 			c := any(new(C)).(sized)
-			if err := decoder.Unmarshal(body, c); err != nil {
+			if err := Decode(body, c); err != nil {
 				return 0 // it will stop the machine, and write nothing
 			}
 			return c.rows(v)
@@ -66,7 +68,7 @@ func register[C Command[A], A any](kind uint16, name string) row {
 // begin decodes a command, and notes what the audit log is to say of it. c points to it. It is no part of register, of which the compiler
 // makes one for each command.
 func begin(tx *Tx, body []byte, c any) error {
-	if err := decoder.Unmarshal(body, c); err != nil {
+	if err := Decode(body, c); err != nil {
 		return fmt.Errorf("decode %T: %w", c, err)
 	}
 	if d, ok := c.(doer); ok {
@@ -99,17 +101,8 @@ func (r row) frees() row {
 // housekeeping.
 func Frees(p Proposal) bool { return byKind[p.Kind].spare }
 
-// encoder writes RFC 8949 core deterministic CBOR: equal values, equal bytes.
-var encoder = func() cbor.EncMode {
-	m, err := cbor.CoreDetEncOptions().EncMode()
-	if err != nil {
-		panic(err)
-	}
-	return m
-}()
-
 // decoder ignores fields it does not know, so that a node may read what a newer
-// one wrote, and refuses duplicate keys. It takes whatever encoder gives out,
+// one wrote, and refuses duplicate keys. It takes whatever encode gives out,
 // text that is not UTF-8 too: what could be proposed and not be read would stop
 // every node, again after each restart.
 var decoder = func() cbor.DecMode {
@@ -125,9 +118,10 @@ var decoder = func() cbor.DecMode {
 	return m
 }()
 
-// encode cannot fail for the types of this package; if it does, the program is wrong.
+// encode writes RFC 8949 core deterministic CBOR: equal values, equal bytes.
+// It cannot fail for the types of this package; if it does, the program is wrong.
 func encode(v any) []byte {
-	b, err := encoder.Marshal(v)
+	b, err := store.Encode(v)
 	if err != nil {
 		panic(fmt.Errorf("fsm: encode %T: %w", v, err))
 	}
@@ -152,7 +146,7 @@ func (o Outcome) read(answer any) error {
 	if o.Refusal != nil {
 		return o.Refusal
 	}
-	if err := decoder.Unmarshal(o.Body, answer); err != nil {
+	if err := Decode(o.Body, answer); err != nil {
 		return fmt.Errorf("fsm: decode the answer %T: %w", answer, err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/akfldk1028/stoker/store"
 )
@@ -85,16 +86,20 @@ var (
 )
 
 // InputKey is where the picture of item idx is uploaded to.
-func (j Job) InputKey(idx int) string { return fmt.Sprintf("inputs/%s/%s/%d.jpg", j.User, j.ID, idx) }
+func (j Job) InputKey(idx int) string { return pictureKey("inputs", j.User, j.ID, idx, ".jpg") }
 
 // OutputKey is where the result of item idx is published.
 func (j Job) OutputKey(idx int) string {
-	return fmt.Sprintf("outputs/%s/%s/%d_result.png", j.User, j.ID, idx)
+	return pictureKey("outputs", j.User, j.ID, idx, "_result.png")
 }
 
 // PreviewKey is where the preview of item idx is published.
 func (j Job) PreviewKey(idx int) string {
-	return fmt.Sprintf("previews/%s/%s/%d_thumb.jpg", j.User, j.ID, idx)
+	return pictureKey("previews", j.User, j.ID, idx, "_thumb.jpg")
+}
+
+func pictureKey(kind, user, job string, idx int, suffix string) string {
+	return kind + "/" + user + "/" + job + "/" + strconv.Itoa(idx) + suffix
 }
 
 // mayBecome refuses a step that is not in the table.

@@ -61,7 +61,7 @@ func (e Entry) Told(limit int) []string {
 
 func decodeBatch(data []byte) (Batch, error) {
 	var b Batch
-	if err := decoder.Unmarshal(data, &b); err != nil {
+	if err := Decode(data, &b); err != nil {
 		return b, fmt.Errorf("decode batch: %w", err)
 	}
 	return b, nil
@@ -79,7 +79,7 @@ type Outcome struct {
 func (o Outcome) Encode() []byte { return encode(o) }
 
 // Decode reads what another node has sent in CBOR: what the machine says may hold a [Text], which no other decoder takes.
-func Decode(b []byte, into any) error { return decoder.Unmarshal(b, into) }
+func Decode(b []byte, into any) error { return store.Decode(decoder, b, into) }
 
 // How far the fair order bends. Whoever waits may be behind its weight's share, in
 // any window, by one batch of its own that it has just had, one that the others

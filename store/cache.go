@@ -32,7 +32,7 @@ func NewCache[V any](t *Table[V]) *Cache[V] { return &Cache[V]{table: t} }
 
 // Get is Table.Get, but for what is said above: nobody may change what the value leads to.
 func (c *Cache[V]) Get(r Reader, k Key) (V, bool) {
-	raw, ok := r.read().get(c.table.space + string(k))
+	raw, ok := r.get(&c.table.records, k)
 	if !ok {
 		var none V
 		return none, false

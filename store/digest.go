@@ -29,7 +29,7 @@ func (d *Digest) put(key string, old, val []byte) {
 }
 
 func rowDigest(key string, val []byte) Digest {
-	b := make([]byte, 0, 256)
+	b := make([]byte, 0, 512)
 	b = binary.AppendUvarint(b, uint64(len(key)))
 	b = append(append(b, key...), val...)
 	return sha256.Sum256(b)
@@ -66,6 +66,7 @@ func (t *Table[V]) Apart() {
 // state since it began, or since the last call.
 func (tx *Tx) TakeDigest() Digest {
 	tx.check()
+	tx.sum()
 	d := tx.changed
 	tx.changed = Digest{}
 	return d
@@ -76,7 +77,7 @@ func (tx *Tx) TakeDigest() Digest {
 // end the walk; nil hurries. It panics with a *Corrupt like any walk.
 func Sum(r Reader, pace func(bytes int) error) (d Digest, rowsRead int, err error) {
 	apart := apartTables()
-	for key, val := range rows(r, "", string([]byte{0xff}), false) {
+	for key, val := range rows(r, "", afterAll, false) {
 		name := key[:max(strings.IndexByte(key, 0), 0)]
 		if name == "" || strings.Contains(name, "/") || apart[name] {
 			continue // the store's own, an index, a table apart

@@ -33,6 +33,9 @@
 //	          frozen    on its way into the file; mostly absent
 //	View ──►  base      bbolt, as of the last flush
 //
+// A transaction buffers the rows that it reads and writes by key (buffer.go), so a
+// row that a batch changes many times goes into the overlay and the digest once.
+//
 // Compact copies the rows of one generation into a new file, in their order, while
 // flushes go on into the old one. What they wrote is kept in memory and written to
 // the new file behind the copy; the last of it, and the rename, happen where a
@@ -99,6 +102,10 @@
 //
 // … a transaction that keeps the rows it has decoded? A tenth fewer allocations,
 // no time that could be measured, and nobody might change what a row leads to.
+//
+// … generated encoders? They would add code for each of some hundred types. One
+// walk over a type's layout (codec.go) serves all, and tests compare it with the
+// library, which still defines the format.
 //
 // … rebuilding indexes on every start? It would read and decode all records.
 // Open rebuilds only those that a new version of the program brought.

@@ -173,6 +173,10 @@ func (s *Store) thaw() {
 	s.now.live, s.now.frozen = all, nil
 }
 
+// flushFill is how full a page is when it is split. Most rows are appended, to their table or to their user's part of it, and the
+// pages behind them get no more: with bbolt's default of a half, a flush would write almost twice as many.
+const flushFill = 0.85
+
 // commit writes an overlay in one bbolt transaction, which is synced. writing is
 // called when the rows are in its pages: what comes then is the disk's part.
 // Its error is errNoRoom only where nothing was written; after any other it is not known what was.
@@ -185,12 +189,18 @@ func commit(db *bolt.DB, o *overlay, writing func(bytes int) (done func())) (err
 	}
 	defer tx.Rollback() // does nothing after Commit
 	b := tx.Bucket(rowsBucket)
+	b.FillPercent = flushFill
+	var values []byte // bbolt keeps them until the commit
 	o.rows.Scan(func(key string, val []byte) bool {
-		k := []byte(key)
+		k := lent(key)
 		if val == nil {
 			err = b.Delete(k)
 		} else {
-			err = b.Put(k, seal(k, val))
+			if cap(values) < sealBytes+len(val) {
+				values = make([]byte, 0, max(sealBytes+len(val), 16<<10))
+			}
+			v := appendSealed(values, k, val)
+			values, err = v[len(v):], b.Put(k, v)
 		}
 		return err == nil
 	})

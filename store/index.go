@@ -76,11 +76,11 @@ func (x *Index[V]) Len(r Reader, prefix Key) int {
 
 func (x *Index[V]) walk(r Reader, lo, hi string, backward bool) iter.Seq2[Key, V] {
 	return func(yield func(Key, V) bool) {
-		l, release := r.hold()
+		l, release := r.hold(x.table.space)
 		defer release()
 		for full, size := range l.scan(lo, hi, backward) {
 			k := x.primary(full, size)
-			raw, ok := l.get(x.table.space + string(k))
+			raw, ok := l.find(x.table.space + string(k))
 			if !ok {
 				panic(&Corrupt{Table: x.name, Key: full, Err: errOrphan})
 			}
@@ -106,34 +106,41 @@ func (x *Index[V]) primary(full string, size []byte) Key {
 // move takes a row from its old positions to its new ones; what it keeps is not
 // written again.
 func (x *Index[V]) move(tx *Tx, k Key, old V, had bool, v V, has bool) {
-	var from, to []string
+	var from, to []Key
 	if had {
-		from = x.positions(k, old)
+		from = x.keys(k, old)
 	}
 	if has {
-		to = x.positions(k, v)
+		to = x.keys(k, v)
 	}
-	tx.moved(k, from, to)
+	tx.moved(x.space, k, from, to)
 }
 
-func (tx *Tx) moved(k Key, from, to []string) {
+func (tx *Tx) moved(space string, k Key, from, to []Key) {
 	for _, p := range from {
 		if !slices.Contains(to, p) {
-			tx.set(p, nil)
+			tx.set(position(space, p, k), nil)
 		}
 	}
 	for _, p := range to {
 		if !slices.Contains(from, p) {
-			tx.set(p, primarySize(k))
+			tx.set(position(space, p, k), primarySize(k))
 		}
 	}
+}
+
+// position is the full key of a row's place in an index.
+func position(space string, indexKey, primary Key) string {
+	full := space + string(indexKey) + string(primary)
+	checkKey(Key(full[len(space):]))
+	return full
 }
 
 func (x *Index[V]) positions(k Key, v V) []string {
 	keys := x.keys(k, v)
 	full := make([]string, 0, len(keys))
 	for _, ik := range keys {
-		full = append(full, fullKey(x.space, x.Pos(ik, k)))
+		full = append(full, position(x.space, ik, k))
 	}
 	return full
 }

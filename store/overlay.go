@@ -108,30 +108,20 @@ type layers struct {
 	live   *overlay // applied since the last freeze
 	frozen *overlay // on its way into bbolt; nil if there is none
 	base   *base
-	recent *recent // what a transaction has just looked up; nil for other readers
+
+	// Only a transaction has these.
+	seeker *seeker
+	skips  *skips
 }
 
 // Reader is a *Tx, a *View or a *Snapshot.
 type Reader interface {
-	// read returns the layers as they are now; it panics if the reader is closed.
-	read() *layers
-	// hold is read for a walk that takes longer: the layers stay as they are,
+	// get returns the stored bytes, which must not be changed or kept beyond the
+	// life of the reader. It panics if the reader is closed, as does hold.
+	get(t *records, k Key) ([]byte, bool)
+	// hold returns the layers for a walk over the indexes and one table's space (empty: all tables). They stay as they are,
 	// whatever is written meanwhile, until the function is called.
-	hold() (layers, func())
-}
-
-// get returns the stored bytes, which must not be changed or kept beyond the
-// life of the reader.
-func (l *layers) get(key string) ([]byte, bool) {
-	if l.recent == nil {
-		return l.find(key)
-	}
-	if v, had, ok := l.recent.get(key); ok {
-		return v, had
-	}
-	v, had := l.find(key)
-	l.recent.add(key, v, had)
-	return v, had
+	hold(space string) (layers, func())
 }
 
 func (l *layers) find(key string) ([]byte, bool) {
@@ -143,7 +133,19 @@ func (l *layers) find(key string) ([]byte, bool) {
 			return v, v != nil
 		}
 	}
-	return l.base.get(key)
+	v := l.inFile(key)
+	if v == nil {
+		return nil, false
+	}
+	return unseal(lent(key), v), true
+}
+
+// inFile returns the sealed value that the base has at key, or nil.
+func (l *layers) inFile(key string) []byte {
+	if l.seeker != nil {
+		return l.seeker.seek(key)
+	}
+	return l.base.rows.Get(lent(key))
 }
 
 // beneath says whether a row would be seen at key if the live overlay had nothing
@@ -154,7 +156,7 @@ func (l *layers) beneath(key string) bool {
 			return val != nil
 		}
 	}
-	return l.base.has(key)
+	return l.inFile(key) != nil
 }
 
 // run is one layer's walk and the row it stands on.
@@ -171,7 +173,12 @@ func (r *run) advance() { r.key, r.val, r.ok = r.next() }
 // scan walks the rows of [lo, hi), descending if backward is set.
 func (l *layers) scan(lo, hi string, backward bool) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		runs := l.runs(lo, hi, backward)
+		from, tombstones := lo, 0
+		skipping := l.skips != nil && !backward
+		if skipping {
+			from = l.skips.start(lo)
+		}
+		runs := l.runs(from, hi, backward)
 		for {
 			first := -1
 			for i := range runs {
@@ -191,11 +198,16 @@ func (l *layers) scan(lo, hi string, backward bool) iter.Seq2[string, []byte] {
 				}
 			}
 			if val == nil {
+				tombstones++
 				continue
 			}
 			if file {
 				key = strings.Clone(key)
-				val = unseal([]byte(key), val)
+				val = unseal(lent(key), val)
+			}
+			if skipping { // before the loop's body can write
+				l.skips.found(lo, key, tombstones)
+				skipping = false
 			}
 			if !yield(key, val) {
 				return
@@ -241,6 +253,8 @@ type base struct {
 	tx   *bolt.Tx
 	rows *bolt.Bucket
 	refs atomic.Int64
+
+	seeker seeker // guarded by Store.write
 }
 
 // newBase pins what the file holds now; the caller has the first reference.
@@ -250,6 +264,7 @@ func newBase(f *file) (*base, error) {
 		return nil, fmt.Errorf("store: begin read: %w", err)
 	}
 	b := &base{file: f, tx: tx, rows: tx.Bucket(rowsBucket)}
+	b.seeker = seeker{cursor: b.rows.Cursor(), gaps: map[string]gap{}}
 	b.refs.Store(1)
 	f.retain()
 	return b, nil
@@ -270,17 +285,6 @@ func (b *base) release() {
 	b.file.release()
 }
 
-func (b *base) get(key string) ([]byte, bool) {
-	k := []byte(key)
-	v := b.rows.Get(k)
-	if v == nil {
-		return nil, false
-	}
-	return unseal(k, v), true
-}
-
-func (b *base) has(key string) bool { return b.rows.Get([]byte(key)) != nil }
-
 // forward and backward give keys and values as they are in the file, in its own memory: of a row that an overlay hides no copy is made, and
 // nothing is looked into. Who gives such a key away clones it: the memory goes with the base.
 func (b *base) forward(lo, hi string) func() (string, []byte, bool) {
@@ -292,7 +296,7 @@ func (b *base) forward(lo, hi string) func() (string, []byte, bool) {
 			k, v = c.Next()
 		} else {
 			started = true
-			k, v = c.Seek([]byte(lo))
+			k, v = c.Seek(lent(lo))
 		}
 		if k == nil || string(k) >= hi {
 			return "", nil, false
@@ -326,6 +330,9 @@ func (b *base) backward(lo, hi string) func() (string, []byte, bool) {
 // borrowed is a string of the same bytes, which nobody changes while the base lives: pages of a read transaction stay as they are.
 func borrowed(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
+// lent is the bytes of a string, for a callee that only reads them.
+func lent(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
 // bbolt's pages carry no checksum, so each value in the file begins with one
 // over its key and itself. Rows of the overlay have none: memory is trusted.
 const sealBytes = 4
@@ -336,10 +343,10 @@ func sum(key, val []byte) uint32 {
 	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, val)
 }
 
-func seal(key, val []byte) []byte {
-	b := make([]byte, sealBytes, sealBytes+len(val))
-	binary.LittleEndian.PutUint32(b, sum(key, val))
-	return append(b, val...)
+func seal(key, val []byte) []byte { return appendSealed(make([]byte, 0, sealBytes+len(val)), key, val) }
+
+func appendSealed(b, key, val []byte) []byte {
+	return append(binary.LittleEndian.AppendUint32(b, sum(key, val)), val...)
 }
 
 // all walks the file's rows in their order. What it gives is the file's own memory and must not be kept: a copy of
@@ -363,40 +370,4 @@ func unseal(key, v []byte) []byte {
 		panic(&Corrupt{Table: spaceOf(string(key)), Key: string(key), Err: errChecksum})
 	}
 	return v[sealBytes:]
-}
-
-// recent is what a transaction looked up last, found or not. Most rows are read, judged and then written, and the write looks for
-// the old row again; what is not there is looked for in every layer and down to a leaf of the file.
-type recent struct {
-	rows [8]struct {
-		key string
-		val []byte
-		had bool
-	}
-	next int // the oldest
-}
-
-func (r *recent) get(key string) (val []byte, had, known bool) {
-	for i := range r.rows {
-		if e := &r.rows[i]; e.key == key {
-			return e.val, e.had, true
-		}
-	}
-	return nil, false, false
-}
-
-func (r *recent) add(key string, val []byte, had bool) {
-	e := &r.rows[r.next]
-	e.key, e.val, e.had = key, val, had
-	r.next = (r.next + 1) % len(r.rows)
-}
-
-// set is told of each write; nil deletes.
-func (r *recent) set(key string, val []byte) {
-	for i := range r.rows {
-		if e := &r.rows[i]; e.key == key {
-			e.val, e.had = val, val != nil
-			return
-		}
-	}
 }

@@ -23,6 +23,7 @@ type Store struct {
 
 	restore sync.Mutex // held by the one Restore or Compact there may be; before commit
 	closing bool       // guarded by write
+	buffer  *buffer    // guarded by write
 
 	views   atomic.Int64
 	trusted atomic.Bool // all rows of the file were read, or made, since the machine was started; written with commit held
@@ -80,6 +81,7 @@ func Open(dir string, o Options) (*Store, error) {
 	s := &Store{
 		dir:     dir,
 		options: o,
+		buffer:  newBuffer(),
 		kick:    make(chan struct{}, 1),
 		dirty:   make(chan struct{}, 1),
 		stop:    make(chan struct{}),
@@ -173,13 +175,15 @@ func (s *Store) Update(fn func(*Tx) error) error {
 		return err
 	}
 	defer l.base.release()
-	l.live, l.recent = l.live.copy(), &recent{}
-	tx := &Tx{layers: l, watch: s.options.Watch}
+	defer s.buffer.reset()
+	l.live, l.seeker, l.skips = l.live.copy(), &l.base.seeker, &skips{}
+	tx := &Tx{layers: l, buffer: s.buffer, watch: s.options.Watch}
 	defer func() { tx.done = true }()
 	if err := fn(tx); err != nil {
 		return err
 	}
 	if tx.wrote {
+		tx.store("")
 		s.publish(tx.live)
 	}
 	return nil
@@ -309,37 +313,32 @@ func (o Options) validate() (Options, error) {
 // and only inside the function that Update calls.
 type Tx struct {
 	layers
-	walks int    // open walks that look at layers.live itself
-	epoch uint64 // raised each time layers.live moves away from them
-	wrote bool
+	buffer *buffer
+	walks  int    // open walks that look at layers.live itself
+	epoch  uint64 // raised each time layers.live moves away from them
+	wrote  bool
 
 	changed Digest // of the rows written, since TakeDigest
 	watch   func(table string, k Key, was, is []byte)
 	done    bool
 }
 
-func (tx *Tx) read() *layers {
-	tx.check()
-	return &tx.layers
-}
-
 // hold leaves the current overlay to the walk. The next write moves the
 // transaction to a copy, which costs nothing until then, so that a loop may
 // write into the table that it walks.
-func (tx *Tx) hold() (layers, func()) {
+func (tx *Tx) hold(space string) (layers, func()) {
 	tx.check()
+	tx.store(space)
 	tx.walks++
 	epoch := tx.epoch
-	l := tx.layers
-	l.recent = nil // it follows what is written during the walk
-	return l, func() {
+	return tx.layers, func() {
 		if tx.epoch == epoch {
 			tx.walks--
 		}
 	}
 }
 
-// set writes one row; nil deletes it.
+// set writes one row into the overlay; nil deletes it.
 func (tx *Tx) set(key string, val []byte) {
 	tx.check()
 	if tx.walks > 0 {
@@ -352,7 +351,9 @@ func (tx *Tx) set(key string, val []byte) {
 	} else {
 		tx.live.set(key, val)
 	}
-	tx.recent.set(key, val)
+	if val != nil {
+		tx.skips.put(key)
+	}
 	tx.wrote = true
 }
 
@@ -391,7 +392,9 @@ func (v *View) read() *layers {
 	return &v.layers
 }
 
-func (v *View) hold() (layers, func()) { return *v.read(), func() {} }
+func (v *View) get(t *records, k Key) ([]byte, bool) { return v.read().find(t.space + string(k)) }
+
+func (v *View) hold(string) (layers, func()) { return *v.read(), func() {} }
 
 // Stats is a glance at a store.
 type Stats struct {

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -38,7 +37,7 @@ func NewTable[V any](name string) *Table[V] {
 
 // Get returns the value at k, which is the caller's own, as is what the walks give; false and the zero value if there is none.
 func (t *Table[V]) Get(r Reader, k Key) (V, bool) {
-	raw, ok := r.read().get(t.space + string(k))
+	raw, ok := r.get(&t.records, k)
 	if !ok {
 		var none V
 		return none, false
@@ -48,7 +47,7 @@ func (t *Table[V]) Get(r Reader, k Key) (V, bool) {
 
 // Has says whether there is a value at k, without decoding it.
 func (t *records) Has(r Reader, k Key) bool {
-	_, ok := r.read().get(t.space + string(k))
+	_, ok := r.get(t, k)
 	return ok
 }
 
@@ -56,18 +55,19 @@ func (t *records) Has(r Reader, k Key) bool {
 // panics if the key is longer than MaxKey, or v longer than MaxValue or not to be
 // encoded: that is the caller's to prevent, and the Update then leaves no trace.
 func (t *Table[V]) Put(tx *Tx, k Key, v V) {
-	raw, full := t.encode(k, v)
-	was, had := tx.read().get(full)
+	raw := t.encode(k, v)
+	row := tx.row(&t.records, k)
 	if len(t.indexes) > 0 {
 		var old V
+		had := row.val != nil
 		if had {
-			old = t.decode(k, was)
+			old = t.decode(k, row.val)
 		}
 		for _, x := range t.indexes {
 			x.move(tx, k, old, had, v, true)
 		}
 	}
-	t.write(tx, full, was, raw)
+	tx.write(&t.records, row, raw)
 }
 
 // Add is Put where the caller knows that there is nothing at k, as when k names
@@ -75,56 +75,44 @@ func (t *Table[V]) Put(tx *Tx, k Key, v V) {
 // write. Whoever is wrong leaves a digest and indexes that are wrong, so
 // Options.Watch, which tests set, has it looked at, and it panics.
 func (t *Table[V]) Add(tx *Tx, k Key, v V) {
-	raw, full := t.encode(k, v)
-	if tx.watch != nil {
-		if _, had := tx.read().get(full); had {
-			panic(fmt.Sprintf("store: a row was added to table %q where there is one, at %x", t.name, k))
-		}
+	raw := t.encode(k, v)
+	if tx.watch != nil && t.Has(tx, k) {
+		panic(fmt.Sprintf("store: a row was added to table %q where there is one, at %x", t.name, k))
 	}
 	var none V
 	for _, x := range t.indexes {
 		x.move(tx, k, none, false, v, true)
 	}
-	t.write(tx, full, nil, raw)
+	tx.add(&t.records, k, raw)
 }
 
-func (t *records) encode(k Key, v any) (raw []byte, full string) {
-	raw, err := encoding.Marshal(v)
+func (t *records) encode(k Key, v any) []byte {
+	checkKey(k)
+	raw, err := Encode(v)
 	if err != nil {
 		panic(fmt.Errorf("store: encode a record of table %q: %w", t.name, err))
 	}
 	if len(raw) > MaxValue {
 		panic(fmt.Sprintf("store: a record of %d bytes in table %q, at most %d are allowed", len(raw), t.name, MaxValue))
 	}
-	return raw, fullKey(t.space, k)
-}
-
-// write sets a row, nil to delete it, and keeps the digest.
-func (t *records) write(tx *Tx, full string, was, raw []byte) {
-	if !t.apart && !(raw != nil && bytes.Equal(was, raw)) {
-		tx.changed.put(full, was, raw)
-	}
-	tx.set(full, raw)
-	if tx.watch != nil {
-		tx.watch(t.name, Key(full[len(t.space):]), was, raw)
-	}
+	return raw
 }
 
 // Delete removes the value at k if there is one.
 func (t *Table[V]) Delete(tx *Tx, k Key) {
-	full := fullKey(t.space, k)
-	raw, had := tx.read().get(full)
-	if !had {
+	checkKey(k)
+	row := tx.row(&t.records, k)
+	if row.val == nil {
 		return
 	}
 	if len(t.indexes) > 0 {
-		old := t.decode(k, raw)
+		old := t.decode(k, row.val)
 		var none V
 		for _, x := range t.indexes {
 			x.move(tx, k, old, true, none, false)
 		}
 	}
-	t.write(tx, full, raw, nil)
+	tx.write(&t.records, row, nil)
 }
 
 // Scan walks the keys that begin with prefix in ascending order.
@@ -190,15 +178,15 @@ func (t *Table[V]) decode(k Key, raw []byte) V {
 }
 
 func (t *records) read(k Key, raw []byte, v any) {
-	if err := decoding.Unmarshal(raw, v); err != nil {
+	if err := Decode(decoding, raw, v); err != nil {
 		panic(&Corrupt{Table: t.name, Key: string(k), Err: err})
 	}
 }
 
-// rows walks [lo, hi) of r as it is when the walk begins.
+// rows walks [lo, hi) of r as it is when the walk begins. The range lies within one space, or lo is empty.
 func rows(r Reader, lo, hi string, backward bool) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
-		l, release := r.hold()
+		l, release := r.hold(lo[:strings.IndexByte(lo, 0)+1])
 		defer release()
 		l.scan(lo, hi, backward)(yield)
 	}
@@ -253,7 +241,7 @@ func Uint(n uint64) Key { return Key("").Uint(n) }
 
 // Str appends a string part. Any bytes are allowed, 0x00 too.
 func (k Key) Str(s string) Key {
-	return k.StrPrefix(s) + strEnd
+	return k + Key("").StrPrefix(s) + strEnd // one concatenation
 }
 
 // StrPrefix appends the open beginning of a string part: as a prefix of Scan it
@@ -384,11 +372,10 @@ func declaredIndexes() []indexDeclaration {
 	return slices.Clone(declared.indexes)
 }
 
-func fullKey(space string, k Key) string {
+func checkKey(k Key) {
 	if len(k) > MaxKey {
 		panic(fmt.Sprintf("store: a key of %d bytes, at most %d are allowed: %.64q…", len(k), MaxKey, string(k)))
 	}
-	return space + string(k)
 }
 
 // spaceOf is the name in front of a full key.

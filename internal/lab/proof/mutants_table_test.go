@@ -303,7 +303,7 @@ var otherMutants = []mutant{
 	},
 	{
 		Name: "digest-adds-only", Breaks: "replicas that differ in a row that was overwritten are taken for equal",
-		File: "store/table.go", Old: "		tx.changed.put(full, was, raw)\n", New: "		tx.changed.put(full, nil, raw)\n",
+		File: "store/buffer.go", Old: "tx.changed.put(r.full, r.summed, r.val)\n", New: "tx.changed.put(r.full, nil, r.val)\n",
 		By: check{"store", "^TestDigest", nil},
 	},
 	{
