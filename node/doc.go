@@ -5,7 +5,8 @@
 // the cluster do a command, once, from whichever node. [Node.Read] gives a view of
 // the state that has seen what its [Consistency] says. [Node.WhileLeader] runs a
 // duty where the leader is. [Node.Handle] and [Node.Call] are the members' own
-// HTTP/2, on the cluster port.
+// HTTP/2, on the cluster port. What a follower asks the leader for each request of
+// a client takes a cheaper connection to the same handlers (link.go).
 //
 // # The way of a command
 //
@@ -176,6 +177,8 @@
 //     segments.go mends them. Nodes that have pages keep them until their operator says otherwise.
 //   - more than two entries on their way, or a second one for fewer than 64 commands:
 //     more syncs a command and no more commands.
+//   - a feature level for links: a request takes HTTP/2 whenever no link stands, so
+//     a member that refuses one needs no other treatment than one that is being dialled.
 //   - one connection for everything: pictures on their way between nodes would
 //     delay proposals, so Call has connections of its own.
 package node

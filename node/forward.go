@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/store"
 )
 
 // What nodes ask each other on the cluster port.
@@ -84,14 +84,14 @@ func (n *Node) Call(ctx context.Context, member string, req *http.Request) (*htt
 	return call(ctx, n.bulk, member, req)
 }
 
-// CallLeader sends a request to the leader's cluster port, this node's own if it
-// leads. It waits for a leader to be known, and does not ask twice.
-func (n *Node) CallLeader(ctx context.Context, req *http.Request) (*http.Response, error) {
+// AskLeader posts a small message to the leader's cluster port, this node's own if it leads, and returns the body of the answer. Any
+// status but 200 is an error. It waits for a leader to be known, and does not ask twice.
+func (n *Node) AskLeader(ctx context.Context, path string, body []byte) ([]byte, error) {
 	leader, err := n.leader.await(ctx)
 	if err != nil {
 		return nil, unavailable("no leader", err)
 	}
-	return call(ctx, n.bulk, leader, req)
+	return n.askOften(ctx, leader, path, body)
 }
 
 func call(ctx context.Context, c *http.Client, member string, req *http.Request) (*http.Response, error) {
@@ -106,6 +106,19 @@ func (n *Node) ask(ctx context.Context, member, path string, body []byte) ([]byt
 	return n.post(ctx, member, path, bytes.NewReader(body), len(body))
 }
 
+// askOften is ask for what comes with every request of a client: it takes the member's link if there is one.
+func (n *Node) askOften(ctx context.Context, member, path string, body []byte) ([]byte, error) {
+	l := n.port.linkTo(member)
+	if l == nil {
+		return n.ask(ctx, member, path, body)
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	status, answer, err := l.post(ctx, path, body)
+	return answerOf(member, status, answer, err)
+}
+
 func (n *Node) post(ctx context.Context, member, path string, body io.Reader, size int) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, body)
 	if err != nil {
@@ -118,15 +131,20 @@ func (n *Node) post(ctx context.Context, member, path string, body io.Reader, si
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(resp.Body, maxForward))
+	return answerOf(member, resp.StatusCode, b, err)
+}
+
+// answerOf returns the body of a member's answer, or the error that its status stands for.
+func answerOf(member string, status int, b []byte, err error) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case resp.StatusCode == http.StatusGone:
+	case status == http.StatusGone:
 		return nil, ErrRemoved
-	case resp.StatusCode == http.StatusMisdirectedRequest:
+	case status == http.StatusMisdirectedRequest:
 		return nil, fmt.Errorf("%w: %s: %s", errNotTaken, member, bytes.TrimSpace(b))
-	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s answered %d: %s", member, resp.StatusCode, bytes.TrimSpace(b))
+	case status != http.StatusOK:
+		return nil, fmt.Errorf("%s answered %d: %s", member, status, bytes.TrimSpace(b))
 	}
 	return b, nil
 }
@@ -151,14 +169,12 @@ func (n *Node) propose(ctx context.Context, leader string, ps []fsm.Proposal, ha
 	}
 	ctx, cancel := n.leader.during(ctx, leader)
 	defer cancel()
-	body, err := cbor.Marshal(ps)
+	body, err := store.Encode(ps)
 	if err != nil {
 		return nil, err
 	}
 	began := time.Now()
-	p := &parcel{handed: handed, body: bytes.NewReader(body)}
-	answer, err := n.post(ctx, leader, pathPropose, p, len(body))
-	begun := p.close()
+	answer, begun, err := n.forward(ctx, leader, body, handed)
 	if err == nil {
 		n.metrics.forward.Observe(time.Since(began).Seconds())
 	}
@@ -173,6 +189,22 @@ func (n *Node) propose(ctx context.Context, leader string, ps []fsm.Proposal, ha
 		return nil, fmt.Errorf("%w: %s sent an answer of %d outcomes to %d proposals (%v)", errFateUnknown, leader, len(outcomes), len(ps), err)
 	}
 	return outcomes, nil
+}
+
+// forward posts an encoded group to the leader. begun reports whether any of it may have arrived.
+func (n *Node) forward(ctx context.Context, leader string, body []byte, handed func() bool) (answer []byte, begun bool, err error) {
+	l := n.port.linkTo(leader)
+	if l == nil {
+		p := &parcel{handed: handed, body: bytes.NewReader(body)}
+		answer, err = n.post(ctx, leader, pathPropose, p, len(body))
+		return answer, p.close(), err
+	}
+	if ctx.Err() != nil || !handed() {
+		return nil, false, errWithdrawn
+	}
+	status, answer, err := l.post(ctx, pathPropose, body)
+	answer, err = answerOf(leader, status, answer, err)
+	return answer, true, err
 }
 
 // servePropose takes another node's group. 421 says that nothing came of it.
@@ -201,7 +233,7 @@ func (n *Node) servePropose(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if v.err == nil {
-		body, v.err = cbor.Marshal(v.outcomes)
+		body, v.err = store.Encode(v.outcomes)
 	}
 	if v.err != nil {
 		http.Error(w, v.err.Error(), http.StatusServiceUnavailable)
@@ -214,7 +246,7 @@ func (n *Node) askReadIndex(ctx context.Context, leader string) (uint64, error) 
 	ctx, cancel := n.leader.during(ctx, leader)
 	defer cancel()
 	term := strconv.FormatUint(n.raft.CurrentTerm(), 10) // read after the readers came, see confirmFor
-	b, err := n.ask(ctx, leader, pathReadIndex+"?term="+term, nil)
+	b, err := n.askOften(ctx, leader, pathReadIndex+"?term="+term, nil)
 	if err != nil {
 		return 0, err
 	}

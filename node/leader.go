@@ -144,13 +144,19 @@ func (l *leadership) end() {
 // It is a hint where to ask: who is asked and does not lead says so.
 type leaderWatch struct {
 	mu      sync.Mutex
-	id      string // "" when unknown
+	id      string                         // "" when unknown
+	asking  map[*context.CancelFunc]string // contexts of during, with their leaders
 	changed bell
 }
 
 func (l *leaderWatch) set(id string) (was string) {
 	l.mu.Lock()
 	was, l.id = l.id, id
+	for cancel, leader := range l.asking {
+		if id != "" && id != leader {
+			(*cancel)()
+		}
+	}
 	l.mu.Unlock()
 	if was != id {
 		l.changed.ring()
@@ -207,21 +213,21 @@ func (l *leaderWatch) await(ctx context.Context) (string, error) {
 // answer of a leader that was lost without a word should ask the new one.
 func (l *leaderWatch) during(ctx context.Context, leader string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		for {
-			now, changed := l.get()
-			if now != "" && now != leader {
-				cancel()
-				return
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return ctx, cancel
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.id != "" && l.id != leader {
+		cancel()
+	}
+	if l.asking == nil {
+		l.asking = map[*context.CancelFunc]string{}
+	}
+	l.asking[&cancel] = leader
+	return ctx, func() {
+		cancel()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.asking, &cancel)
+	}
 }
 
 // watchLeader follows whom Raft takes for the leader.

@@ -28,22 +28,22 @@ import (
 type network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener
-	cuts      map[link]bool
-	slow      map[link]delay
+	cuts      map[direction]bool
+	slow      map[direction]delay
 	unplugged map[string]bool
 	wires     map[*wire]bool
 	dice      *rand.Rand
 	changed   bell
 }
 
-type link struct{ from, to string } // hosts
+type direction struct{ from, to string } // hosts
 
 // delay is what a direction takes: least, and up to jitter more.
 type delay struct{ least, jitter time.Duration }
 
 func newNetwork() *network {
 	return &network{
-		listeners: map[string]*listener{}, cuts: map[link]bool{}, slow: map[link]delay{}, unplugged: map[string]bool{}, wires: map[*wire]bool{},
+		listeners: map[string]*listener{}, cuts: map[direction]bool{}, slow: map[direction]delay{}, unplugged: map[string]bool{}, wires: map[*wire]bool{},
 		dice: rand.New(rand.NewPCG(1, 1)),
 	}
 }
@@ -63,15 +63,17 @@ func (n *network) set(change func()) {
 }
 
 // cut stops the direction from → to; heal lets everything through again, and fast.
-func (n *network) cut(from, to string) { n.set(func() { n.cuts[link{from, to}] = true }) }
+func (n *network) cut(from, to string) { n.set(func() { n.cuts[direction{from, to}] = true }) }
 
 // mend ends one cut.
-func (n *network) mend(from, to string) { n.set(func() { delete(n.cuts, link{from, to}) }) }
+func (n *network) mend(from, to string) { n.set(func() { delete(n.cuts, direction{from, to}) }) }
 
 func (n *network) heal() { n.set(func() { clear(n.cuts); clear(n.slow) }) }
 
 // slowDown makes the direction from → to slow.
-func (n *network) slowDown(from, to string, d delay) { n.set(func() { n.slow[link{from, to}] = d }) }
+func (n *network) slowDown(from, to string, d delay) {
+	n.set(func() { n.slow[direction{from, to}] = d })
+}
 
 // isolate cuts a host off from the others, both ways.
 func (n *network) isolate(host string, others ...string) {
@@ -85,22 +87,22 @@ func (n *network) isolate(host string, others ...string) {
 
 // sever breaks the connections between two hosts.
 func (n *network) sever(a, b string) {
-	n.breakWires(func(l link) bool { return l == link{a, b} || l == link{b, a} })
+	n.breakWires(func(l direction) bool { return l == direction{a, b} || l == direction{b, a} })
 }
 
 // unplug takes a host off the network, until plug.
 func (n *network) unplug(host string) {
 	n.set(func() { n.unplugged[host] = true })
-	n.breakWires(func(l link) bool { return l.from == host || l.to == host })
+	n.breakWires(func(l direction) bool { return l.from == host || l.to == host })
 }
 
 func (n *network) plug(host string) { n.set(func() { delete(n.unplugged, host) }) }
 
-func (n *network) breakWires(which func(link) bool) {
+func (n *network) breakWires(which func(direction) bool) {
 	n.mu.Lock()
 	var broken []*wire
 	for w := range n.wires {
-		if which(w.up.link) {
+		if which(w.up.direction) {
 			broken = append(broken, w)
 			delete(n.wires, w)
 		}
@@ -112,14 +114,14 @@ func (n *network) breakWires(which func(link) bool) {
 	}
 }
 
-func (n *network) isCut(l link) bool {
+func (n *network) isCut(l direction) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.cuts[l]
 }
 
 // takes draws how long what is sent now in a direction is on its way.
-func (n *network) takes(l link) time.Duration {
+func (n *network) takes(l direction) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	d, slow := n.slow[l]
@@ -130,10 +132,10 @@ func (n *network) takes(l link) time.Duration {
 }
 
 // open says whether a connection may be made.
-func (n *network) open(l link) bool {
+func (n *network) open(l direction) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.cuts[l] && !n.cuts[link{l.to, l.from}] && !n.unplugged[l.from] && !n.unplugged[l.to]
+	return !n.cuts[l] && !n.cuts[direction{l.to, l.from}] && !n.unplugged[l.from] && !n.unplugged[l.to]
 }
 
 func (n *network) listen(host string) net.Listener {
@@ -147,7 +149,7 @@ func (n *network) listen(host string) net.Listener {
 // dialer dials from a host.
 func (n *network) dialer(from string) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, to string) (net.Conn, error) {
-		there := link{from, hostOf(to)}
+		there := direction{from, hostOf(to)}
 		for {
 			changed := n.changed.listen()
 			if n.open(there) {
@@ -159,7 +161,7 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 				return nil, ctx.Err()
 			}
 		}
-		if trip := n.takes(there) + n.takes(link{there.to, from}); trip > 0 {
+		if trip := n.takes(there) + n.takes(direction{there.to, from}); trip > 0 {
 			if err := pause(ctx, trip); err != nil {
 				return nil, err
 			}
@@ -300,8 +302,8 @@ func TestNetwork_WhatIsOnItsWayWhenItBreaksIsLost(t *testing.T) {
 type wire struct{ up, down *half }
 
 // connect lays a wire. Both ends have to be closed.
-func (n *network) connect(there link) (near, far net.Conn) {
-	w := &wire{up: &half{network: n, link: there}, down: &half{network: n, link: link{there.to, there.from}}}
+func (n *network) connect(there direction) (near, far net.Conn) {
+	w := &wire{up: &half{network: n, direction: there}, down: &half{network: n, direction: direction{there.to, there.from}}}
 	n.mu.Lock()
 	n.wires[w] = true
 	n.mu.Unlock()
@@ -310,8 +312,8 @@ func (n *network) connect(there link) (near, far net.Conn) {
 
 // half is one direction of a connection.
 type half struct {
-	network *network
-	link    link
+	network   *network
+	direction direction
 
 	mu       sync.Mutex
 	sent     []sent // on its way, in order
@@ -334,7 +336,7 @@ var errReset = errors.New("connection reset by peer")
 func (h *half) read(b []byte) (int, error) {
 	for {
 		changed, cuts := h.changed.listen(), h.network.changed.listen()
-		cut := h.network.isCut(h.link)
+		cut := h.network.isCut(h.direction)
 		n, wake, err := h.take(b, cut)
 		if n > 0 || err != nil {
 			return n, err
@@ -395,7 +397,7 @@ func (h *half) next() time.Time {
 }
 
 func (h *half) write(b []byte) (int, error) {
-	cut, takes := h.network.isCut(h.link), h.network.takes(h.link)
+	cut, takes := h.network.isCut(h.direction), h.network.takes(h.direction)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -427,7 +429,7 @@ func (h *half) lose() { h.set(func() { h.broken, h.sent = true, nil }) }
 
 // end is the writer's last word.
 func (h *half) end() {
-	takes := h.network.takes(h.link)
+	takes := h.network.takes(h.direction)
 	h.set(func() {
 		if at := time.Now().Add(takes); at.After(h.last) && !h.eof {
 			h.last = at
@@ -467,8 +469,8 @@ func (c *conn) Close() error {
 	}
 	return nil
 }
-func (c *conn) LocalAddr() net.Addr  { return memberAddr(c.in.link.to) }
-func (c *conn) RemoteAddr() net.Addr { return memberAddr(c.out.link.to) }
+func (c *conn) LocalAddr() net.Addr  { return memberAddr(c.in.direction.to) }
+func (c *conn) RemoteAddr() net.Addr { return memberAddr(c.out.direction.to) }
 func (c *conn) SetDeadline(t time.Time) error {
 	return c.SetReadDeadline(t)
 }

@@ -48,7 +48,7 @@ type Node struct {
 	joins   *http.Server // of who has no certificate yet
 	mux     *http.ServeMux
 	control *http.Client // the node's own small messages
-	bulk    *http.Client // Call and CallLeader: pictures must not delay proposals
+	bulk    *http.Client // Call: pictures must not delay proposals
 
 	// the log and the machine
 	nursery   *nursery
@@ -227,7 +227,7 @@ func (n *Node) openPort() error {
 			return fmt.Errorf("node: open the cluster port: %w", err)
 		}
 	}
-	n.port = newPort(n.cfg, ln, n.roster)
+	n.port = newPort(n.cfg, ln, n.roster, n.welcome(n.followed(n.mux)))
 	n.control, n.bulk = newClient(n.port), newClient(n.port)
 	n.transport = &transport{acks: n.acks, abstains: n.abstains, taken: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  raftLayer{n.port.raft, n.port},
@@ -242,7 +242,7 @@ func (n *Node) openPort() error {
 	in := &intake{from: n.transport.NetworkTransport.Consumer(), to: n.transport.taken, space: &n.space, seated: n.seated, done: n.port.ctx.Done(), wg: &n.port.wg}
 	n.port.wg.Go(func() { in.run(n.machine.Index) })
 	n.mux.Handle("POST "+pathBootstrap, n.nursery)
-	n.server = newServer(n.welcome(n.followed(n.mux)))
+	n.server = newServer(n.port.handler)
 	n.server.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
 	n.joins = n.newJoinServer()
 	n.wg.Go(func() { n.server.Serve(n.port.http) })

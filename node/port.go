@@ -20,7 +20,7 @@ import (
 )
 
 // port is the cluster port: one listener, TLS on every connection, and behind
-// it Raft's messages and HTTP/2, told apart by ALPN. It also dials the others,
+// it Raft's messages, links and HTTP/2, told apart by ALPN. It also dials the others,
 // and knows every connection it ever made, so that close leaves none.
 type port struct {
 	ln        net.Listener
@@ -29,6 +29,7 @@ type port struct {
 	dialRaw   func(ctx context.Context, addr string) (net.Conn, error)
 	roster    *roster
 	log       *slog.Logger
+	handler   http.Handler // answers on links
 
 	raft *lane
 	http *lane
@@ -40,15 +41,16 @@ type port struct {
 
 	mu    sync.Mutex
 	conns map[*tracked]struct{} // nil once closed
+	links map[string]*link      // that this node has dialled, by member; nil while it dials or waits to
 }
 
 var errPortClosed = errors.New("node: the cluster port is closed")
 
-func newPort(c Config, ln net.Listener, r *roster) *port {
+func newPort(c Config, ln net.Listener, r *roster, h http.Handler) *port {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &port{
-		ln: ln, id: c.TLS, handshake: c.Timing.Handshake, dialRaw: c.Dial, roster: r, log: c.Log,
-		ctx: ctx, cancel: cancel, conns: map[*tracked]struct{}{},
+		ln: ln, id: c.TLS, handshake: c.Timing.Handshake, dialRaw: c.Dial, roster: r, log: c.Log, handler: h,
+		ctx: ctx, cancel: cancel, conns: map[*tracked]struct{}{}, links: map[string]*link{},
 	}
 	p.raft = &lane{addr: memberAddr(c.ID), conns: make(chan net.Conn), done: ctx.Done()}
 	p.http = &lane{addr: memberAddr(c.ID), conns: make(chan net.Conn), done: ctx.Done()}
@@ -93,6 +95,9 @@ func (p *port) greet(conn *tls.Conn) {
 	switch state := conn.ConnectionState(); state.NegotiatedProtocol {
 	case protoJoin:
 		to, c = p.join.conns, plain{conn}
+	case protoLink:
+		newLink(p.ctx, conn, conn.NetConn()).serve(p.handler, &state)
+		return
 	case protoRaft:
 		id, _ := pki.NodeID(state.PeerCertificates[0]) // the handshake has looked
 		to, c = p.raft.conns, &stallConn{Conn: conn, barred: func() bool { return p.roster.barred(id) }}
@@ -270,6 +275,7 @@ func (c *stallConn) Write(b []byte) (int, error) {
 const (
 	protoRaft = "stoker-raft/1"
 	protoHTTP = "h2"
+	protoLink = "stoker-link/1"
 	protoJoin = "stoker-join/1" // who joins has no certificate yet
 )
 
@@ -278,7 +284,7 @@ const (
 // whose ClientCAs could not change under a listener; tickets are off, so that
 // every connection proves anew who it is.
 func serverTLS(i *Identity) *tls.Config {
-	protos := []string{protoRaft, protoHTTP}
+	protos := []string{protoRaft, protoHTTP, protoLink}
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             protos,

@@ -33,7 +33,7 @@ func TestPort_OnlyMembersGetInAndOnlyTheDialledMemberAnswers(t *testing.T) {
 		net := newNetwork()
 		open := func(id string, who *Identity) *port {
 			c := Config{ID: id, TLS: who, Dial: net.dialer(id), Members: []Member{{ID: id, Addr: id}}}.withDefaults()
-			return newPort(c, net.listen(id), newRoster([]Member{{ID: "n1", Addr: "n1"}, {ID: "mistaken", Addr: "n1"}}))
+			return newPort(c, net.listen(id), newRoster([]Member{{ID: "n1", Addr: "n1"}, {ID: "mistaken", Addr: "n1"}}), http.NotFoundHandler())
 		}
 		n1 := open("n1", testTLS("n1"))
 		defer n1.close()
@@ -76,7 +76,7 @@ func TestPort_ARemovedMemberIsHeardNoMore(t *testing.T) {
 		net := newNetwork()
 		both := newRoster([]Member{{ID: "n1", Addr: "n1"}, {ID: "n2", Addr: "n2"}})
 		open := func(id string) *port {
-			return newPort(Config{ID: id, TLS: testTLS(id), Dial: net.dialer(id)}.withDefaults(), net.listen(id), both)
+			return newPort(Config{ID: id, TLS: testTLS(id), Dial: net.dialer(id)}.withDefaults(), net.listen(id), both, http.NotFoundHandler())
 		}
 		n1, n2 := open("n1"), open("n2")
 		defer n1.close()
@@ -119,12 +119,9 @@ func TestCall_ReachesHandlersOfOtherMembersAndNamesTheCaller(t *testing.T) {
 		if string(b) != "n1 to n2: hi!" {
 			t.Errorf("answer %q", b)
 		}
-		req, _ = http.NewRequest("POST", "/echo/lead", strings.NewReader(""))
-		if resp, err = to.CallLeader(t.Context(), req); err != nil {
+		if b, err = to.AskLeader(t.Context(), "/echo/lead", nil); err != nil {
 			t.Fatal(err)
 		}
-		b, _ = io.ReadAll(resp.Body)
-		resp.Body.Close()
 		if want := "n2 to " + c.leader().cfg.ID + ": lead"; string(b) != want {
 			t.Errorf("answer %q, want %q", b, want)
 		}
@@ -200,7 +197,7 @@ func FuzzPort(f *testing.F) {
 	ln := newDoor()
 	c := Config{ID: "n1", TLS: testTLS("n1")}.withDefaults()
 	c.Timing.Handshake = 20 * time.Millisecond
-	p := newPort(c, ln, newRoster([]Member{{ID: "n1", Addr: "n1"}}))
+	p := newPort(c, ln, newRoster([]Member{{ID: "n1", Addr: "n1"}}), http.NotFoundHandler())
 	f.Cleanup(p.close)
 	f.Fuzz(func(t *testing.T, sends []byte) {
 		took := allocated(func() { come(t, ln.conns, func(c net.Conn) net.Conn { return c }, sends, false) })

@@ -146,6 +146,7 @@ func (n *Node) tellMoves(c fsm.Changes) {
 		return
 	}
 	for _, m := range c.Moves {
-		n.log.Info("job", "job", m.Job, "from", m.From, "to", m.To, "by", m.By, "index", m.Index, keyRequest, m.RequestID)
+		n.log.LogAttrs(n.ctx, slog.LevelInfo, "job", slog.String("job", m.Job), slog.String("from", string(m.From)), slog.String("to", string(m.To)),
+			slog.String("by", m.By), slog.Uint64("index", m.Index), slog.String(keyRequest, m.RequestID))
 	}
 }

@@ -1,7 +1,6 @@
 package queue
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,10 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
-
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/node"
+	"github.com/akfldk1028/stoker/store"
 )
 
 // Queue hands work to workers from any node.
@@ -227,27 +225,15 @@ func atLeader[A any](ctx context.Context, q *Queue, until time.Time, local func(
 // ask puts a question to the leader.
 func ask[A any](ctx context.Context, q *Queue, path string, m any) (A, error) {
 	var r reply[A]
-	body, err := cbor.Marshal(m)
+	body, err := store.Encode(m)
 	if err != nil {
 		return r.Answer, fmt.Errorf("queue: encode %s: %w", path, err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, bytes.NewReader(body))
-	if err != nil {
-		return r.Answer, fmt.Errorf("queue: %s: %w", path, err)
-	}
-	resp, err := q.node.CallLeader(ctx, req)
+	answer, err := q.node.AskLeader(ctx, path, body)
 	if err != nil {
 		return r.Answer, fmt.Errorf("queue: ask the leader: %w", err)
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return r.Answer, fmt.Errorf("queue: the leader answered %s", resp.Status)
-	}
-	answer, err := io.ReadAll(resp.Body)
-	if err == nil {
-		err = fsm.Decode(answer, &r)
-	}
-	if err != nil {
+	if err := fsm.Decode(answer, &r); err != nil {
 		return r.Answer, fmt.Errorf("queue: read the leader's answer: %w", err)
 	}
 	if r.Refusal != nil {
@@ -302,7 +288,7 @@ func serve[M, A any](q *Queue, path string, fn func(context.Context, *broker, M)
 			http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 			return
 		}
-		out, err := cbor.Marshal(r)
+		out, err := store.Encode(r)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
