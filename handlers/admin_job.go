@@ -279,7 +279,7 @@ func (s *Server) adminRetryJob(c *call, in at[jobID]) (out client.RetriedJob, er
 	if err := s.inputsHere(); err != nil {
 		return out, err
 	}
-	j, err := apply(c, fsm.RetryJob{Job: string(in.ID), NewJob: newID("j_")})
+	j, err := apply(c, fsm.RetryJob{Job: string(in.ID), NewJob: newJobID()})
 	return client.RetriedJob{JobID: j.ID, RetryOf: j.RetryOf, Items: j.Total}, err
 }
 

@@ -171,7 +171,7 @@ func (s *Server) adminKick(c *call, in client.KickRequest) (out client.Kicked, e
 	if in.Idx != nil {
 		idx = *in.Idx
 	}
-	j, err := apply(c, fsm.KickDead{Job: in.JobID, Idx: idx, NewJob: newID("j_")})
+	j, err := apply(c, fsm.KickDead{Job: in.JobID, Idx: idx, NewJob: newJobID()})
 	return client.Kicked{JobID: j.ID}, err
 }
 

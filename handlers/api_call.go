@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -223,7 +222,10 @@ func (c *call) consistency() (node.Consistency, error) {
 }
 
 // tokenText is the X-Stoker-Index of a state. Clients must not look inside.
-func tokenText(epoch, index uint64) string { return fmt.Sprintf("%x-%x", epoch, index) }
+func tokenText(epoch, index uint64) string {
+	b := strconv.AppendUint(make([]byte, 0, 33), epoch, 16)
+	return string(strconv.AppendUint(append(b, '-'), index, 16))
+}
 
 func parseToken(token string) (epoch, index uint64, err error) {
 	e, i, ok := strings.Cut(token, "-")

@@ -5,6 +5,7 @@ import (
 	"encoding/base32"
 	cheap "math/rand/v2"
 	"strings"
+	"time"
 )
 
 // newID makes an identifier that nobody can guess: 100 bits behind a prefix.
@@ -13,6 +14,21 @@ func newID(prefix string) string {
 	var b [13]byte
 	rand.Read(b[:]) // never fails: crypto/rand ends the program instead
 	return prefix + strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(b[:]))[:20]
+}
+
+// newJobID makes an identifier of newID's form that begins with the time, so that the rows of new jobs share pages in the state's
+// file: 25 bits of quarter seconds, which wrap after three months, and 75 bits of chance. Nothing may rely on the order.
+func newJobID() string {
+	const letters = "234567abcdefghijklmnopqrstuvwxyz" // ascending
+	var id [20]byte
+	rand.Read(id[5:])
+	for i, now := 4, time.Now().UnixMilli()/250; i >= 0; i, now = i-1, now>>5 {
+		id[i] = byte(now)
+	}
+	for i, b := range id {
+		id[i] = letters[b&31]
+	}
+	return "j_" + string(id[:])
 }
 
 // newRequestID makes a name for a request. It opens nothing, and every request has one, so that it need not cost what newID does.

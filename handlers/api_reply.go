@@ -110,15 +110,15 @@ func (c *call) stamp() {
 
 func (c *call) write(status int, e envelope) {
 	e.Meta = meta{RequestID: c.id, Timestamp: stampOf(time.Now().UnixNano())}
-	body, err := json.Marshal(e, wire)
-	if err != nil {
+	c.http.Response.ResetBody()
+	if err := json.MarshalWrite(c.http, &e, wire); err != nil {
 		c.s.log.Error("answer not rendered", keyRequest, c.id, keyRoute, c.path(), keyError, err)
-		status, body = fasthttp.StatusInternalServerError, []byte(`{"success":false,"data":null,"error":{"code":"INTERNAL_ERROR","message":"the answer could not be rendered"},"meta":{"request_id":"","timestamp":""}}`)
+		status = fasthttp.StatusInternalServerError
+		c.http.SetBodyString(`{"success":false,"data":null,"error":{"code":"INTERNAL_ERROR","message":"the answer could not be rendered"},"meta":{"request_id":"","timestamp":""}}`)
 	}
 	c.http.SetStatusCode(status)
 	c.http.SetContentType("application/json; charset=utf-8")
 	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
-	c.http.SetBody(body)
 }
 
 // wire is how the types of package client are written: times with their milliseconds, as all answers have them, and positions that

@@ -92,7 +92,7 @@ func noJob(id string) error { return fsm.Refuse(fsm.JobNotFound, "no job %.80q",
 
 // createJob debits the items and says where to upload them.
 func (s *Server) createJob(c *call, in client.JobRequest) (out client.Ticket, err error) {
-	create := fsm.CreateJob{User: c.user, ID: newID("j_"), Preset: in.Preset, Items: int64(in.Items), AutoConfirm: in.AutoConfirm}
+	create := fsm.CreateJob{User: c.user, ID: newJobID(), Preset: in.Preset, Items: int64(in.Items), AutoConfirm: in.AutoConfirm}
 	if what := in.AutoExecute; what != nil {
 		if err := checkRule(what.RuleID); err != nil {
 			return out, err

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
@@ -37,6 +38,7 @@ type links struct {
 type signing struct {
 	mu      sync.Mutex
 	signers map[string]momentary
+	host    atomic.Pointer[string] // the last sane one
 }
 
 type momentary struct {
@@ -73,13 +75,25 @@ func (l links) signer() (*objects.Signer, error) {
 // saneHost is a Host that a URL can be made of.
 var saneHost = regexp.MustCompile(`^([A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(:[0-9]{1,5})?$`)
 
+// sane matches saneHost. Most requests name the same host as the one before.
+func (s *signing) sane(host string) bool {
+	if last := s.host.Load(); last != nil && *last == host {
+		return true
+	}
+	ok := saneHost.MatchString(host)
+	if ok {
+		s.host.Store(new(host))
+	}
+	return ok
+}
+
 // links go where the configuration says, else to the host that the client
 // dialled, else to where this node listens.
 func (c *call) links() links {
 	base := c.s.cfg.PublicURL
 	if base == "" {
 		host := string(c.http.Host())
-		if !saneHost.MatchString(host) {
+		if !c.s.signing.sane(host) {
 			host = c.s.Addr()
 		}
 		scheme := "http"
@@ -113,6 +127,10 @@ func (l links) sign(method, key string, life time.Duration, fence uint64) (strin
 // ready says whether uploads can be signed. It is asked before a job is paid for: what is
 // signed after that differs in the key alone.
 func (l links) ready() error {
+	if l.objects.Outside() == nil {
+		_, err := l.signer()
+		return err
+	}
 	_, err := l.sign("PUT", "input", leastLife, 0)
 	return err
 }

@@ -37,7 +37,11 @@ func (c *call) access(method string, began time.Time) {
 		level = slog.LevelWarn
 	}
 	c.s.onlookers.show(func() client.ShownRequest { return c.line(began, took) })
-	c.s.log.LogAttrs(c, level, "request",
+	if !c.s.log.Enabled(c, level) {
+		return
+	}
+	line := slog.NewRecord(began.Add(took), level, "request", 0) // a Logger would walk the stack for the caller, which nobody prints
+	line.AddAttrs(
 		slog.String("method", c.method()),
 		slog.String("path", c.path()),
 		slog.String(keyRoute, c.route),
@@ -48,6 +52,7 @@ func (c *call) access(method string, began time.Time) {
 		slog.String("from", c.address().String()),
 		slog.String(keyRequest, c.id),
 	)
+	_ = c.s.log.Handler().Handle(c, line) // as a Logger does: a log that fails has nobody to tell
 }
 
 // line is a request as an onlooker sees it.

@@ -116,7 +116,7 @@ func (l *live) worker(id string, done, total int) {
 }
 
 func (l *live) job(id, state string, done, total int) {
-	l.line(rankJob, "job "+id, "job "+id[:min(8, len(id))]+"…  "+state, int64(done), int64(total))
+	l.line(rankJob, "job "+id, "job …"+id[max(0, len(id)-8):]+"  "+state, int64(done), int64(total))
 }
 
 func (l *live) note(text string) { l.writer.Log("%s", text) }

@@ -62,7 +62,13 @@ type Signer struct {
 	query  string    // canonical, up to the value of X-Amz-Expires
 	middle string    // of the canonical request, behind the query
 	start  string    // of what is signed, before the request's hash
-	macs   sync.Pool // of hash.Hash, keyed: to key one costs as much as to use it
+	macs   sync.Pool // of *keyedMAC: to key one costs as much as to use it
+}
+
+// keyedMAC brings its own buffer, since what is passed to a hash.Hash cannot be on the stack.
+type keyedMAC struct {
+	hash.Hash
+	buf [256]byte
 }
 
 func (p *Presigner) signer(base, bucket string, at time.Time) (*Signer, error) {
@@ -87,7 +93,7 @@ func (p *Presigner) signer(base, bucket string, at time.Time) (*Signer, error) {
 		query:  "X-Amz-Algorithm=" + algorithm + "&X-Amz-Credential=" + credential + "&X-Amz-Date=" + stamp + "&X-Amz-Expires=",
 		middle: "\nhost:" + to.Host + "\n\nhost\n" + unsignedPayload,
 		start:  algorithm + "\n" + stamp + "\n" + s.String() + "\n",
-		macs:   sync.Pool{New: func() any { return hmac.New(sha256.New, key) }},
+		macs:   sync.Pool{New: func() any { return &keyedMAC{Hash: hmac.New(sha256.New, key)} }},
 	}, nil
 }
 
@@ -114,15 +120,13 @@ func (s *Signer) URL(method, key string, life time.Duration, fence uint64) (stri
 	query := b[from:]
 	request := sha256.Sum256(append(b, s.middle...))
 
-	h := s.macs.Get().(hash.Hash)
+	h := s.macs.Get().(*keyedMAC)
 	defer s.macs.Put(h)
 	h.Reset()
-	var text [256]byte
-	h.Write(hex.AppendEncode(append(text[:0], s.start...), request[:]))
-	var signature [sha256.Size]byte
-	url := make([]byte, 0, len(s.origin)+len(path)+len(query)+96)
+	h.Write(hex.AppendEncode(append(h.buf[:0], s.start...), request[:]))
+	url := make([]byte, 0, 1024)
 	url = append(append(append(append(url, s.origin...), path...), '?'), query...)
-	return string(hex.AppendEncode(append(url, "&X-Amz-Signature="...), h.Sum(signature[:0]))), nil
+	return string(hex.AppendEncode(append(url, "&X-Amz-Signature="...), h.Sum(h.buf[:0]))), nil
 }
 
 // parseBase reads where clients reach us. The host is brought into the form in

@@ -28,11 +28,12 @@ func newShown(c config.Config) (shown, error) {
 	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
 		return shown{}, fmt.Errorf("log_level: %w", err)
 	}
-	form := slog.Handler(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	lines := &lineBuffer{out: os.Stderr}
+	form := slog.Handler(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: level}))
 	if c.LogFormat == "json" {
-		form = slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level})
+		form = slog.NewJSONHandler(lines, &slog.HandlerOptions{Level: level})
 	}
-	s := shown{log: slog.New(form).With("node", c.ID), numbers: prometheus.NewRegistry(), close: func(context.Context) error { return nil }}
+	s := shown{log: slog.New(batchedLog{form, lines}).With("node", c.ID), numbers: prometheus.NewRegistry(), close: func(context.Context) error { return nil }}
 	s.numbers.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	if err := node.RaftMetrics(s.numbers); err != nil {
 		return shown{}, err
