@@ -85,7 +85,7 @@ func TestCodec_LeavesOtherTypesToTheLibrary(t *testing.T) {
 	}
 }
 
-func FuzzDecode(f *testing.F) {
+func FuzzCodec(f *testing.F) {
 	full, _ := Encode(motley{Int: -300, Bytes: []byte{}, List: []*sparse{nil, {N: 1}}, Map: map[string]sparse{"a": {S: "\xff"}, "b": {}}, Number: new(0)})
 	f.Add(full)
 	f.Add([]byte("\xa2\x00\x01\x00\x02"))                 // a field twice

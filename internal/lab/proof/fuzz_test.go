@@ -42,6 +42,7 @@ func (t target) shorten(share time.Duration) string {
 var targets = []target{
 	{pkg: "./internal/cli/appfile", name: "FuzzParse", holds: "refused by name, or the same when written and read again"},
 	{pkg: "./internal/config", name: "FuzzLoad", holds: "refused by name, or the same when written and read again"},
+	{pkg: "./store", name: "FuzzCodec", holds: "the CBOR library: the same value, and an error where it has one"},
 	{pkg: "./fsm", name: "FuzzEntry", holds: "encoded again it is the same; lengths that are only said cost no memory; twice the same answer", wavers: true},
 	{pkg: "./fsm", name: "FuzzJobRecord", holds: "no record is an error, never a panic and never a job without an id"},
 	{pkg: "./fsm", name: "FuzzStretch", holds: "no record is an error, never a panic and never none"},
