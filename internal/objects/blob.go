@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
-	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -208,7 +207,6 @@ var errExists = errors.New("objects: a blob of this name exists")
 type Sums struct {
 	Size   int64
 	SHA256 [sha256.Size]byte
-	MD5    [md5.Size]byte // S3's ETag of an object uploaded in one piece
 }
 
 // Draft is an upload being written: Write…, Seal, Commit, and Close in any
@@ -218,7 +216,6 @@ type Draft struct {
 	file   *os.File
 	limit  int64
 	sha256 hash.Hash
-	md5    hash.Hash
 
 	mu    sync.Mutex
 	moved sync.Cond // size grew, or the draft was sealed or closed
@@ -253,7 +250,7 @@ func (d *Disk) Create(size, limit int64) (*Draft, error) {
 	if err != nil {
 		return nil, full(err)
 	}
-	w := &Draft{disk: d, file: f, limit: limit, sha256: sha256.New(), md5: lax{md5.New()}}
+	w := &Draft{disk: d, file: f, limit: limit, sha256: sha256.New()}
 	w.moved.L = &w.mu
 	return w, nil
 }
@@ -268,7 +265,6 @@ func (w *Draft) Write(p []byte) (int, error) {
 	}
 	n, err := w.file.Write(p)
 	w.sha256.Write(p[:n])
-	w.md5.Write(p[:n])
 	w.mu.Lock()
 	w.size += int64(n)
 	w.mu.Unlock()
@@ -280,7 +276,6 @@ func (w *Draft) Write(p []byte) (int, error) {
 func (w *Draft) Sums() Sums {
 	s := Sums{Size: w.size}
 	w.sha256.Sum(s.SHA256[:0])
-	w.md5.Sum(s.MD5[:0])
 	return s
 }
 

@@ -2,7 +2,6 @@ package objects
 
 import (
 	"bytes"
-	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -85,8 +84,8 @@ func TestDisk_WriteReadRemove(t *testing.T) {
 	d := openDisk(t)
 	b := NameBlob("photos", "../../etc/passwd", "u1")
 	sums := write(t, d, b, "hello")
-	sha, md := sha256.Sum256([]byte("hello")), md5.Sum([]byte("hello"))
-	if want := (Sums{5, sha, md}); sums != want {
+	sha := sha256.Sum256([]byte("hello"))
+	if want := (Sums{5, sha}); sums != want {
 		t.Errorf("sums %+v, want %+v", sums, want)
 	}
 	if got := read(t, d, b); got != "hello" {

@@ -118,7 +118,8 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		second = s.peers.deliver(ctx, w, b, o.Size)
 		defer second.stop() // before w.Close: an upload that breaks off is not the member's failure
 	}
-	if err := copyWhole(w, body, o.Size); err != nil {
+	etag, err := copyWithETag(w, body, o.Size)
+	if err != nil {
 		return none, err
 	}
 	sums := w.Sums()
@@ -132,7 +133,7 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		s.withdraw(*o, b)
 		return none, err
 	}
-	o.SHA256, o.MD5 = sums.SHA256[:], sums.MD5[:]
+	o.SHA256, o.MD5 = sums.SHA256[:], etag
 	answer, err := record()
 	var refused *fsm.Refusal
 	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, &refused) {
