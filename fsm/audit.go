@@ -25,6 +25,9 @@ type Audited struct {
 // audits is the audit log: rows are added in the entry of the action itself.
 var audits = store.NewTable[Audited]("audit") // (index, ordinal)
 
+// auditsByWho orders the log by the token's name.
+var auditsByWho = store.NewIndex(audits, "audit_by_who", func(_ store.Key, a Audited) []store.Key { return []store.Key{nameKey(a.Who)} })
+
 const (
 	auditLife  = int64(400 * 24 * time.Hour) // a year and a month: what is asked for once a year is still there
 	auditBatch = 200                         // rows that one timer takes away
@@ -129,4 +132,14 @@ func (v *View) Audit(before Mark) iter.Seq[Audited] {
 // AuditAfter gives the audit log from behind a mark, oldest first.
 func (v *View) AuditAfter(mark Mark) iter.Seq[Audited] {
 	return only(audits.ScanAfter(v, "", mark.key("")))
+}
+
+// AuditBy is Audit for the rows of one token's name.
+func (v *View) AuditBy(who string, before Mark) iter.Seq[Audited] {
+	return only(auditsByWho.Backward(v, nameKey(who), before.key(nameKey(who))))
+}
+
+// AuditByAfter is AuditAfter for the rows of one token's name.
+func (v *View) AuditByAfter(who string, mark Mark) iter.Seq[Audited] {
+	return only(auditsByWho.ScanAfter(v, nameKey(who), mark.key(nameKey(who))))
 }

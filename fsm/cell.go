@@ -482,7 +482,7 @@ func (c OldJob) settle(tx *Tx) {
 	}
 	j, there := jobs.Get(tx, store.Str(c.ID))
 	if !there {
-		c.take(tx, tx.current())
+		c.take(tx, tx.current(), nil)
 		return
 	}
 	if j.Imported == 0 {

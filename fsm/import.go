@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/akfldk1028/stoker/store"
@@ -94,7 +95,11 @@ func (c Import) apply(tx *Tx) (Imported, error) {
 	for _, j := range c.Jobs {
 		f := j.judge(tx)
 		if f.Result == Taken {
-			j.take(tx, s)
+			var booked []uint64
+			if tx.level() >= 8 {
+				booked = bookingEntries(tx, j.User, j.ID, tx.m.Index)
+			}
+			j.take(tx, s, booked)
 		}
 		f.Why = tx.said(f.Why)
 		a.Jobs = append(a.Jobs, f)
@@ -439,6 +444,32 @@ func bookOld(tx *Tx, u *User, state *importing, e OldEvent) {
 	})
 }
 
+// importedByRef finds a user's imported bookings by what they were for.
+var importedByRef = store.NewIndex(ledger, "imported_by_ref", func(_ store.Key, e LedgerEntry) []store.Key {
+	if e.Old == "" || len(e.Ref) > maxName {
+		return nil
+	}
+	return []store.Key{store.Str(e.User).Str(e.Ref)}
+})
+
+// bookingEntries lists the entries that may have bookings of an imported job: those that brought them with its user, and the job's own, for a
+// refund. The job keeps the list, because the index forgets what moves to the archive. It is nil if the index may lack some already:
+// bookings are archived, or came from another cell.
+func bookingEntries(r store.Reader, user, job string, own uint64) (entries []uint64) {
+	if cellMoves.Has(r, store.Str(user)) {
+		return nil
+	}
+	for range broughtForward.Raw(r, store.Str(user)) {
+		return nil
+	}
+	for _, e := range importedByRef.Scan(r, store.Str(user).Str(job)) {
+		if entries = append(entries, e.Index); len(entries) > mostItems {
+			return nil // the job's row has a limit
+		}
+	}
+	return slices.Compact(append(entries, own))
+}
+
 // OldJob is a job as another stack knew it. It has ended.
 type OldJob struct {
 	ID       string             `cbor:"1,keyasint"`
@@ -538,12 +569,12 @@ func (c OldJob) sane() *Refusal {
 
 // take writes down a job that has ended elsewhere. Nobody is told as if it had
 // ended now, but of the import; a refund is of now.
-func (c OldJob) take(tx *Tx, s *Settings) {
+func (c OldJob) take(tx *Tx, s *Settings, booked []uint64) {
 	j := Job{
 		ID: c.ID, User: c.User, Status: c.Status, Preset: c.Preset, Total: len(c.Items), Final: len(c.Items),
 		Price: c.Price, Budgets: s.Budgets, Settings: s.Version,
 		Concepts: c.Concepts, Protect: c.Protect, Rule: c.Rule, Template: c.Template,
-		CreatedAt: c.CreatedAt, UpdatedAt: c.EndedAt, Imported: max(tx.wall(), 1),
+		CreatedAt: c.CreatedAt, UpdatedAt: c.EndedAt, Imported: max(tx.wall(), 1), Booked: booked,
 	}
 	if c.Refund > 0 {
 		u, _ := users.Get(tx, store.Str(c.User))

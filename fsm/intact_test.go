@@ -247,7 +247,7 @@ func argumentsOf(v *View) map[string][]any {
 		"DeadLetters": {"", -1, 10}, "DeadOf": {"dead"}, "Errors": {"dead"}, "Served": {"interior"},
 
 		"Remembers": {Idem{Scope: "u1", Key: "k"}}, "Lease": {lease.Fence}, "LeasesOf": {job.ID}, "Dropped": {LeaseRow{Granted: []int{1}}}, "Granted": {"w1", "p1"}, "Holds": {"w1", lease.Fence},
-		"Worker": {"w1"}, "WorkerLeases": {"w1"}, "Oldest": {"free", "interior"}, "ReadySince": {"interior"}, "Waits": {"interior", "u1"}, "Skipped": {Want{Worker: "w1", Presets: []string{"seller"}}},
+		"Worker": {"w1"}, "WorkersAfter": {""}, "WorkerLeases": {"w1"}, "Oldest": {"free", "interior"}, "ReadySince": {"interior"}, "Waits": {"interior", "u1"}, "Skipped": {Want{Worker: "w1", Presets: []string{"seller"}}},
 
 		"Object": {o.Bucket, o.Key}, "ObjectsIn": {"photos"}, "Record": {o.Ref()}, "Staged": {"photos", job.OutputKey(0), lease.Fence}, "OnlyOn": {"n1"},
 		"ListObjects": {list}, "ListUploads": {list}, "Upload": {"photos", "big/a", "m1"}, "Parts": {upload, 0}, "MaxUpload": {o.Key},
@@ -256,7 +256,8 @@ func argumentsOf(v *View) map[string][]any {
 		"Plan": {"free"}, "Preset": {"interior"}, "SettingsOf": {uint64(1)}, "MayDeploy": {Settings{}, uint64(0)},
 		"Hook": {"shop"}, "HookAhead": {hook}, "Deliveries": {"shop", DeliveryState(""), Mark{}}, "Delivery": {"shop", Mark{Index: 1, Ordinal: 1}},
 		"PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
-		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},
+		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},
+		"Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},
 		"Scrub": {func(int) error { return nil }},
 	}
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"maps"
+	"math/bits"
 	"slices"
 	"strconv"
 
@@ -68,7 +69,8 @@ type Job struct {
 	AutoConfirm bool       `cbor:"27,keyasint,omitempty"` // the last upload confirms it
 	Auto        *Execution `cbor:"28,keyasint,omitempty"` // and queues it, with this
 
-	Imported int64 `cbor:"150,keyasint,omitempty"` // wall clock, ns, when it was brought over from another stack; see Import
+	Imported int64    `cbor:"150,keyasint,omitempty"` // wall clock, ns, when it was brought over from another stack; see Import
+	Booked   []uint64 `cbor:"151,keyasint,omitempty"` // of an imported job: the entries with its bookings, see [bookingEntries]; from level 8 on
 }
 
 var (
@@ -563,7 +565,7 @@ func arrived(tx *Tx, o Object) {
 	if tx.level() < 3 || o.Bucket != tx.current().Bucket {
 		return
 	}
-	kind, id, _, ok := parseKey(o.Key)
+	kind, id, idx, ok := parseKey(o.Key)
 	if !ok || kind != "inputs" {
 		return
 	}
@@ -571,7 +573,7 @@ func arrived(tx *Tx, o Object) {
 	if !j.AutoConfirm || j.Status != Created || tx.barred(j.User) != nil {
 		return
 	}
-	if s, _ := settingsCache.Get(tx, store.Uint(j.Settings)); !whole(tx, &s, j) {
+	if s, _ := settingsCache.Get(tx, store.Uint(j.Settings)); !wholeBut(tx, &s, j, idx) || idx >= 0 && idx < j.Total && !usable(tx, &s, j, idx) {
 		return
 	}
 	asked := tx.by
@@ -595,14 +597,26 @@ func arrived(tx *Tx, o Object) {
 	terms.queue(tx, &j)
 }
 
-// whole says whether every input is there and usable.
-func whole(r store.Reader, s *Settings, j Job) bool { return wholeBut(r, s, j, -1) }
+// usable reports whether an input is there and has no flaw.
+func usable(r store.Reader, s *Settings, j Job, idx int) bool {
+	there, flaw := inputOf(r, s, j, idx)
+	return there && flaw == ""
+}
 
-// wholeBut says whether every input but one is. Clients upload in order, more or
-// less, so it looks from the end: all but the last uploads take one look.
+// wholeBut reports whether every input but one, which is arriving, is usable.
+//
+// Every upload asks, so a missing input must be found soon. Uploads in order leave one beside the arriving one. For any other order it
+// probes as double hashing does: with k of n missing that takes about n/k reads, and ln n for each upload of a job. A count in the job's
+// row would cost each upload a write, and would have to follow inputs that are replaced or deleted.
 func wholeBut(r store.Reader, s *Settings, j Job, one int) bool {
-	for i := j.Total - 1; i >= 0; i-- {
-		if there, flaw := inputOf(r, s, j, i); i != one && (!there || flaw != "") {
+	missing := func(i int) bool { return i >= 0 && i < j.Total && i != one && !usable(r, s, j, i) }
+	if missing(j.Total-1) || missing(one+1) || missing(one-1) {
+		return false
+	}
+	size := uint64(1) << bits.Len(uint(j.Total))
+	stride := uint64(one+1)*0x9e3779b97f4a7c15>>32 | 1 // odd, so it reaches every number below a power of two
+	for k := range size {
+		if missing(int((uint64(one) + k*stride) % size)) {
 			return false
 		}
 	}

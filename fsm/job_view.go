@@ -34,8 +34,21 @@ func (v *View) LeasesOf(job string) []LeaseRow { return values(leasesByJob.Scan(
 
 // LedgerOf gives what a job has cost its user and what it was given back, oldest
 // first. It reads the user's ledger from the job's creation on, and no further
-// than the job's end, which is in its steps: both may be in the archive.
-func (v *View) LedgerOf(j Job, steps iter.Seq[Event], read ReadStretch) ([]LedgerEntry, error) {
+// than the job's end, which is in its steps: both may be in the archive. Of an imported job it reads
+// the entries that booked for it, or, where they are unknown, from the ledger's beginning.
+func (v *View) LedgerOf(j Job, steps iter.Seq[Event], read ReadStretch) (out []LedgerEntry, err error) {
+	out = []LedgerEntry{}
+	if j.Imported != 0 && j.Booked == nil {
+		j.Booked = bookingEntries(v, j.User, j.ID, j.Index)
+	}
+	for _, index := range j.Booked {
+		if out, err = v.appendBookings(out, j, Mark{Index: index - 1, Ordinal: lastOrdinal}, index, read); err != nil {
+			return nil, err
+		}
+	}
+	if j.Booked != nil {
+		return out, nil
+	}
 	until := v.meta.Index
 	if j.Status.Ended() {
 		for e := range steps {
@@ -44,11 +57,15 @@ func (v *View) LedgerOf(j Job, steps iter.Seq[Event], read ReadStretch) ([]Ledge
 			}
 		}
 	}
-	out := []LedgerEntry{}
 	after := Mark{}
 	if j.Imported == 0 { // else what it cost came with its user
 		after = Mark{Index: j.Index - 1, Ordinal: lastOrdinal}
 	}
+	return v.appendBookings(out, j, after, until, read)
+}
+
+// appendBookings appends a job's bookings from behind a mark up to an entry.
+func (v *View) appendBookings(out []LedgerEntry, j Job, after Mark, until uint64, read ReadStretch) ([]LedgerEntry, error) {
 	for e, err := range v.LedgerSince(j.User, after, read) {
 		if err != nil {
 			return nil, err

@@ -340,13 +340,13 @@ func (r *round) choose(h head) (int, bool) {
 }
 
 // warmElsewhere says whether a worker that is at work now has the preset warm. All
-// workers are looked through for a no, which is therefore kept: a yes is asked for
+// that have it loaded are looked through for a no, which is therefore kept: a yes is asked for
 // once, since it holds the preset up.
 func (r *round) warmElsewhere(preset string) bool {
 	if r.cold[preset] {
 		return false
 	}
-	for _, w := range workers.Scan(r.tx, "") {
+	for _, w := range workersByLoaded.Scan(r.tx, nameKey(preset)) {
 		if w.State == WorkerActive && slices.Contains(w.Loaded, preset) && leasesByWorker.Len(r.tx, store.Str(w.ID)) > 0 {
 			return true
 		}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"sort"
 	"strings"
@@ -82,6 +83,11 @@ func (v *View) Paused() []string { return pausedNow(v) }
 
 // Workers lists the workers that have been here in the last day.
 func (v *View) Workers() []Worker { return values(workers.Scan(v, "")) }
+
+// WorkersAfter yields the workers whose ids come after one, in order.
+func (v *View) WorkersAfter(id string) iter.Seq[Worker] {
+	return only(workers.ScanAfter(v, "", store.Str(id)))
+}
 
 // Worker finds a worker.
 func (v *View) Worker(id string) (Worker, bool) { return workers.Get(v, store.Str(id)) }
@@ -225,6 +231,7 @@ func (v *View) Explain(id string) (Explanation, bool) {
 		return Explanation{}, false
 	}
 	e := Explanation{Job: j, ETA: -1, Timer: j.Deadline, Queues: map[string]int{}}
+	listed := map[uint64]bool{} // fences
 	for _, it := range items.Scan(v, store.Str(id)) {
 		switch it.Place {
 		case Ready:
@@ -235,8 +242,11 @@ func (v *View) Explain(id string) (Explanation, bool) {
 				e.Retry = it.ReadyAt
 			}
 		case Leased:
-			l, ok := leases.Get(v, store.Uint(it.Fence))
-			if ok && !slices.ContainsFunc(e.Leases, func(o LeaseRow) bool { return o.Fence == l.Fence }) {
+			if listed[it.Fence] {
+				continue
+			}
+			listed[it.Fence] = true
+			if l, ok := leases.Get(v, store.Uint(it.Fence)); ok {
 				e.Leases = append(e.Leases, l)
 			}
 		}
@@ -365,8 +375,21 @@ func (v *View) heard(e Explanation) Heard {
 			ago = max(v.Clock()-w.SeenAt, CallerGone)
 		}
 		out.Hear(e, w, Want{Presets: w.Presets, Reads: w.Reads}, ago)
+		if out.allPresent(len(e.Queues)) {
+			break
+		}
 	}
 	return out
+}
+
+// allPresent reports whether a worker is there now for the preset and for each of its queues: no further worker changes the answer.
+func (h Heard) allPresent(queues int) bool {
+	for _, ago := range h {
+		if ago != 0 {
+			return false
+		}
+	}
+	return len(h) > queues
 }
 
 // Hear notes a worker that was heard of so many ns ago and waited for work, or would.

@@ -79,6 +79,14 @@ const (
 var (
 	workers = store.NewTable[Worker]("workers")
 
+	// workersByLoaded are the workers that have a preset warm.
+	workersByLoaded = store.NewIndex(workers, "workers_by_loaded", func(_ store.Key, w Worker) (keys []store.Key) {
+		for _, preset := range w.Loaded {
+			keys = append(keys, nameKey(preset))
+		}
+		return keys
+	})
+
 	// leasesByWorker are the live leases of a worker.
 	leasesByWorker = store.NewIndex(leases, "leases_by_worker", func(_ store.Key, l LeaseRow) []store.Key {
 		if l.Ended != "" {
@@ -87,6 +95,9 @@ var (
 		return []store.Key{store.Str(l.Worker)}
 	})
 )
+
+// nameKey is the index key of a name that no rule bounds. It cuts what no key could hold, so a reader compares the row's own name, too.
+func nameKey(name string) store.Key { return store.Str(name[:min(len(name), maxName)]) }
 
 // workerOf gives the worker's row, a new one for a worker that opened no session.
 func workerOf(tx *Tx, id string) Worker {

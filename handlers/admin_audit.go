@@ -70,7 +70,12 @@ func (s *Server) adminAudit(c *call, in auditOf) (out paged[client.AuditPage], e
 		return out, err
 	}
 	rows := v.Audit(in.before())
-	if in.After.given {
+	switch {
+	case in.Who != "" && in.After.given:
+		rows = v.AuditByAfter(in.Who, in.After.Mark)
+	case in.Who != "":
+		rows = v.AuditBy(in.Who, in.before())
+	case in.After.given:
 		rows = v.AuditAfter(in.After.Mark)
 	}
 	out.List.Rows, out.Next = auditRows(rows, in)

@@ -69,7 +69,7 @@ var workerRoutes = []route{
 		answer: `{"workers": [{"worker_id": "gpu-1", "session_id": "s_a2b3c4d5e6f7g2h3i4j5", "state": "draining", "why": "new driver",
 			"gpu": "RTX 4090", "vram_mb": 24564, "sdk": "stoker-go/1", "slots": 1, "presets": ["interior"],
 			"loaded": ["interior"], "missing": [], "leases": 1, "items": 4, "done": 1200, "failed": 3, "lost": 1, "faults": 0,
-			"last_grant": "2025-01-02T03:04:05.678Z", "silent_s": 0, "silent_at_least": false}]}`,
+			"last_grant": "2025-01-02T03:04:05.678Z", "silent_s": 0, "silent_at_least": false}], "next_cursor": null}`,
 	}),
 	on("POST", "/admin/workers/{id}/drain", adminOperate, 200, setWorker(fsm.WorkerDraining), &spec{
 		id: "adminWorkerDrain", summary: "Let a worker finish and take nothing more", keyed: true,
@@ -303,22 +303,38 @@ func workerOf(v *fsm.View, w fsm.Worker) client.KnownWorker {
 	return out
 }
 
-// adminWorkers lists the workers that have been here in the last day.
-func (s *Server) adminWorkers(c *call, _ nothing) (out client.WorkerList, err error) {
+type workersOf struct {
+	Cursor string `query:"cursor" doc:"where the last page ended"`
+	Limit  lines  `query:"limit" doc:"50 at most; without limit and cursor, all workers"`
+}
+
+// adminWorkers lists the workers that have been here in the last day, by id. Released clients know no pages, and get all.
+func (s *Server) adminWorkers(c *call, in workersOf) (out paged[client.WorkerList], err error) {
 	v, err := c.view()
 	if err != nil {
 		return out, err
 	}
+	var page []string // ids; none if all are asked for
+	for w := range v.WorkersAfter(in.Cursor) {
+		if w.Gone() {
+			continue
+		}
+		if len(page) == in.Limit.most() {
+			out.Next = &page[len(page)-1]
+			break
+		}
+		if in != (workersOf{}) {
+			page = append(page, w.ID)
+		}
+		out.List.Workers = append(out.List.Workers, workerOf(v, w))
+	}
 	soon, cancel := context.WithTimeout(c, heardWait)
 	defer cancel()
-	silence, _ := s.cfg.Queue.Silence(soon) // without the leader's word nobody is called silent
-	for _, w := range v.Workers() {
-		if !w.Gone() {
-			known := workerOf(v, w)
-			if ago := silence[w.ID]; int64(ago.For) >= fsm.CallerGone {
-				known.SilentS, known.SilentAtLeast = int(ago.For/time.Second), ago.AtLeast
-			}
-			out.Workers = append(out.Workers, known)
+	silence, _ := s.cfg.Queue.Silence(soon, page...) // without the leader's word nobody is called silent
+	for i := range out.List.Workers {
+		w := &out.List.Workers[i]
+		if ago := silence[w.WorkerID]; int64(ago.For) >= fsm.CallerGone {
+			w.SilentS, w.SilentAtLeast = int(ago.For/time.Second), ago.AtLeast
 		}
 	}
 	return out, nil

@@ -17,8 +17,8 @@ import (
 	"github.com/akfldk1028/stoker/fsm"
 )
 
-// maxDrained is how much of a body that is too large is still received: closing
-// a connection that somebody writes to resets it, and the refusal is lost with it.
+// maxDrained is how much of a body that is too large is received before the refusal: some clients
+// fail at an answer that comes while they send. The rest is discarded after it, see [lingering].
 const maxDrained = 16 << 20
 
 // readBody reads a JSON route's body into memory, which it bounds. Every route

@@ -148,7 +148,6 @@ func (f *feed) next() ([]event, error) {
 		return nil, errRestored
 	}
 	var out []event
-	var items []fsm.Item
 	for e := range v.History(f.job, f.at) {
 		f.count(e)
 		id, counts := eventID(f.epoch, f.at), client.JobCounts{Done: f.done, Failed: f.fail, Total: j.Total}
@@ -164,10 +163,8 @@ func (f *feed) next() ([]event, error) {
 		case fsm.Failed:
 			body.Error, body.Sentence = e.Detail.String(), sentenceOf(e.Detail)
 		case fsm.Done:
-			if items == nil {
-				items = v.Items(f.job)
-			}
-			d, err := f.links.download(j.User, items[*e.Item])
+			it, _ := v.Item(f.job, *e.Item)
+			d, err := f.links.download(j.User, it)
 			if err != nil {
 				return nil, err
 			}

@@ -273,6 +273,7 @@ func (s *Server) router() fasthttp.RequestHandler {
 		if !s.cors(http) && !s.options(http) && !redirected(http) {
 			r.Handler(http)
 		}
+		lingerIfRefused(http)
 		if s.leaving.Load() {
 			http.SetConnectionClose()
 		}

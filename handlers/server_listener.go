@@ -1,10 +1,14 @@
 package handlers
 
 import (
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
+
+	"github.com/valyala/fasthttp"
 )
 
 // gate is the public port's listener. An accept that fails for want of descriptors or memory is tried again: fasthttp would
@@ -21,6 +25,9 @@ const gatePause = 50 * time.Millisecond
 func (g gate) Accept() (net.Conn, error) {
 	for failed := false; ; failed = true {
 		conn, err := g.Listener.Accept()
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			return &lingering{TCPConn: tcp}, err
+		}
 		if err == nil || errors.Is(err, net.ErrClosed) {
 			return conn, err
 		}
@@ -29,6 +36,48 @@ func (g gate) Accept() (net.Conn, error) {
 		}
 		time.Sleep(gatePause)
 	}
+}
+
+// lingering is a connection that can close in stages (RFC 9112, 9.6). A plain close resets a client that is still sending, and most
+// clients then report the reset and not the refusal that came before it.
+type lingering struct {
+	*net.TCPConn
+	unread atomic.Bool // the client may still be sending a body
+}
+
+const (
+	lingerTime = 30 * time.Second // in all
+	lingerIdle = 5 * time.Second  // without a byte
+	smallBody  = 256 << 10        // fasthttp discards so much by itself, and keeps the connection
+)
+
+// lingerIfRefused has the connection close in stages after a refusal that may have left much of the body unread.
+func lingerIfRefused(http *fasthttp.RequestCtx) {
+	body, size := http.RequestBodyStream(), http.Request.Header.ContentLength()
+	if http.Response.StatusCode() < 400 || body == nil || size <= smallBody && (size != inChunks || sawLastChunk(body)) {
+		return
+	}
+	conn := http.Conn()
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	if l, ok := conn.(*lingering); ok {
+		l.unread.Store(true)
+		http.SetConnectionClose()
+	}
+}
+
+// Close discards an unread body first. The connection counts toward the server's limit meanwhile.
+func (l *lingering) Close() error {
+	if l.unread.Swap(false) {
+		buf, err := make([]byte, 16<<10), l.CloseWrite()
+		for end := time.Now().Add(lingerTime); err == nil; {
+			if err = l.SetReadDeadline(time.Now().Add(min(lingerIdle, time.Until(end)))); err == nil {
+				_, err = l.Read(buf)
+			}
+		}
+	}
+	return l.TCPConn.Close()
 }
 
 // mostConns is how many connections there are at most, however many descriptors there are: each holds about 25 KiB.

@@ -130,6 +130,7 @@ func (b *broker) hear(c fsm.Changes) {
 		case l.Ended:
 			if r := b.book.leases[l.Fence]; r != nil {
 				b.callers.renewed(r, time.Now())
+				b.progress.forget(r.lease.Job, r.lease.Granted)
 			}
 			job, last := b.book.remove(l.Fence)
 			if last {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
 )
 
@@ -213,6 +214,27 @@ func TestProgress_IsFollowedWithoutAnEntry(t *testing.T) {
 		}
 		if now := h.view().Index(); now != index {
 			t.Fatalf("progress took the log from %d to %d", index, now)
+		}
+	})
+}
+
+func TestProgress_ForgetsEndedLeases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHouse(t)
+		j := h.job(2)
+		var last uint64
+		for idx, worker := range []string{"w1", "w2"} {
+			last = h.poll(fsm.Want{Worker: worker, Max: 1}, 0).Lease.Fence
+			if _, err := h.queue.Heartbeat(t.Context(), last, []queue.Progress{{Idx: idx, Percent: 40}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := node.Apply(t.Context(), h.node, fsm.Release{Fence: last}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if p, err := h.queue.Progress(t.Context(), j.ID, 0); err != nil || !maps.Equal(p.Items, map[int]float64{0: 40}) {
+			t.Errorf("%+v, %v", p, err)
 		}
 	})
 }

@@ -60,12 +60,17 @@ type Silence struct {
 	AtLeast bool // it was silent already when the leader was elected
 }
 
-// Silence says it of each worker on record. Who waits for work or has some is not silent.
-func (q *Queue) Silence(ctx context.Context) (map[string]Silence, error) {
+// silenceOf asks the leader. One of an older version answers for all workers.
+type silenceOf struct {
+	Workers []string `cbor:"1,keyasint,omitempty"`
+}
+
+// Silence says it of the workers that are named, or else of each on record. Who waits for work or has some is not silent.
+func (q *Queue) Silence(ctx context.Context, workers ...string) (map[string]Silence, error) {
 	all, err := atLeader(ctx, q, time.Time{},
-		func(b *broker) (map[string]int64, error) { return b.silence(), nil },
+		func(b *broker) (map[string]int64, error) { return b.silence(workers), nil },
 		func(ctx context.Context) (map[string]int64, error) {
-			return ask[map[string]int64](ctx, q, silencePath, struct{}{})
+			return ask[map[string]int64](ctx, q, silencePath, silenceOf{workers})
 		})
 	term, known := all[listened]
 	out := map[string]Silence{}
@@ -78,21 +83,31 @@ func (q *Queue) Silence(ctx context.Context) (map[string]Silence, error) {
 // heard says it of those who would take a job's work, by what they last asked for.
 func (b *broker) heard(e fsm.Explanation) fsm.Heard {
 	out := fsm.Heard{}
-	out[listened] = b.eachHeard(func(w fsm.Worker, want fsm.Want, ago int64) { out.Hear(e, w, want, ago) })
+	out[listened] = b.eachHeard(nil, func(w fsm.Worker, want fsm.Want, ago int64) { out.Hear(e, w, want, ago) })
 	return out
 }
 
-func (b *broker) silence() map[string]int64 {
+func (b *broker) silence(workers []string) map[string]int64 {
 	out := map[string]int64{}
-	out[listened] = b.eachHeard(func(w fsm.Worker, _ fsm.Want, ago int64) { out[w.ID] = ago })
+	out[listened] = b.eachHeard(workers, func(w fsm.Worker, _ fsm.Want, ago int64) { out[w.ID] = ago })
 	return out
 }
 
 // eachHeard puts together who waits, who was heard of in this term and whom the state knows, and returns for how long the term has lasted.
 // The state's clock stands still while nothing happens before an election: ages from before this term cannot be told by it.
-func (b *broker) eachHeard(say func(w fsm.Worker, want fsm.Want, ago int64)) (term int64) {
+// If only names workers, it reads no others.
+func (b *broker) eachHeard(only []string, say func(w fsm.Worker, want fsm.Want, ago int64)) (term int64) {
 	v := b.node.View()
 	defer v.Close()
+	var workers []fsm.Worker
+	if len(only) == 0 {
+		workers = v.Workers()
+	}
+	for _, id := range only {
+		if w, ok := v.Worker(id); ok {
+			workers = append(workers, w)
+		}
+	}
 	idle, wall := int64(b.node.Idle(v)), b.node.Now().UnixNano()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,7 +121,7 @@ func (b *broker) eachHeard(say func(w fsm.Worker, want fsm.Want, ago int64)) (te
 		here[l.lease.Worker] = true
 	}
 	known := map[string]fsm.Worker{}
-	for _, w := range v.Workers() {
+	for _, w := range workers {
 		known[w.ID] = w
 		one, heard := b.callers[w.ID]
 		want := one.want
@@ -125,6 +140,9 @@ func (b *broker) eachHeard(say func(w fsm.Worker, want fsm.Want, ago int64)) (te
 			ago = v.Clock() + idle - w.SeenAt
 		}
 		say(w, want, ago)
+	}
+	if len(only) > 0 {
+		return term
 	}
 	for id, one := range b.callers {
 		if _, said := known[id]; said || !one.polled {

@@ -65,6 +65,16 @@ func (b *board) note(job string, progress []Progress, held []int) {
 	p.changed = make(chan struct{})
 }
 
+// forget takes out the items of a lease that has ended, or each heartbeat would copy all that the job ever had in work.
+func (b *board) forget(job string, items []int) {
+	if p := b.jobs[job]; p != nil && len(p.Items) > 0 {
+		p.Items = maps.Clone(p.Items) // readers hold the old map
+		for _, idx := range items {
+			delete(p.Items, idx)
+		}
+	}
+}
+
 // drop forgets a job nobody works on any more.
 func (b *board) drop(job string) {
 	if p := b.jobs[job]; p != nil {

@@ -259,7 +259,9 @@ func (q *Queue) serve() {
 	serve(q, heardPath, func(_ context.Context, b *broker, about fsm.Explanation) (fsm.Heard, error) {
 		return b.heard(about), nil
 	})
-	serve(q, silencePath, func(_ context.Context, b *broker, _ struct{}) (map[string]int64, error) { return b.silence(), nil })
+	serve(q, silencePath, func(_ context.Context, b *broker, m silenceOf) (map[string]int64, error) {
+		return b.silence(m.Workers), nil
+	})
 	serve(q, depthPath, func(_ context.Context, b *broker, _ struct{}) (Depth, error) { return b.depth(), nil })
 }
 

@@ -1,0 +1,170 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/akfldk1028/stoker/store"
+)
+
+// scaled lists operations whose cost must not grow with n, or, with each, only as n does.
+var scaled = []struct {
+	name    string
+	each    bool // the operation handles all n, and its cost is divided by n
+	prepare func(w *world, n int) (do func())
+}{
+	{"upload_last_first", true, uploading(func(order []int) { order[0], order[len(order)-1] = order[len(order)-1], order[0] })},
+	{"upload_reversed", true, uploading(slices.Reverse)},
+	{"upload_shuffled", true, uploading(func(order []int) { copy(order, rand.New(rand.NewPCG(1, 1)).Perm(len(order))) })},
+	{"explain_leases", true, func(w *world, n int) func() {
+		w.queued("u", "j", n)
+		for i := range n {
+			must(w, Lease{Wants: []Want{{Worker: "w", Poll: fmt.Sprint(i), Max: 1}}})
+		}
+		return w.viewing(func(v *View) bool { e, _ := v.Explain("j"); return len(e.Leases) == n })
+	}},
+	{"explain_workers", false, func(w *world, n int) func() {
+		w.hire(n)
+		w.queued("u", "j", 1)
+		return w.viewing(func(v *View) bool { e, _ := v.Explain("j"); return e.Reason == "it waits for its turn" })
+	}},
+	{"cold_lease", false, func(w *world, n int) func() {
+		w.hire(n)
+		return func() {
+			w.queued("u", fmt.Sprint("j", w.index), 1)
+			g := must(w, Lease{Wants: []Want{{Worker: "w0", Max: 1}}}).Grants[0]
+			must(w, Report{Fence: g.Lease.Fence, Results: []ItemResult{{Done: true}}})
+		}
+	}},
+	{"imported_ledger", false, func(w *world, n int) func() {
+		for from := 0; from < n; from += 10 {
+			u := OldUser{ID: "old", Plan: "free", Credits: int64(n), From: from, More: from+10 < n}
+			for i := from; i < from+10; i++ {
+				u.Events = append(u.Events, OldEvent{ID: fmt.Sprint(i), Type: "refund", Amount: 1, Ref: fmt.Sprint("j", i%(n/2))})
+			}
+			must(w, Import{Users: []OldUser{u}})
+		}
+		must(w, Import{Jobs: []OldJob{{ID: "j7", User: "old", Status: Canceled, Preset: "interior", Refund: 1}}})
+		return w.viewing(func(v *View) bool {
+			j, _ := v.Job("j7")
+			booked, err := v.LedgerOf(j, v.History(j.ID, Mark{}), nil)
+			return err == nil && len(booked) == 3
+		})
+	}},
+}
+
+// uploading sends the pictures of a job that confirms itself, in some order.
+func uploading(arrange func(order []int)) func(*world, int) func() {
+	return func(w *world, n int) func() {
+		order := make([]int, n)
+		for i := range order {
+			order[i] = i
+		}
+		arrange(order)
+		return func() {
+			id := fmt.Sprint("j", w.index)
+			must(w, CreateJob{User: "u", ID: id, Preset: "interior", Items: int64(n), AutoConfirm: true})
+			for k, i := range order {
+				must(w, PutObject{Object: input("u", id, i)})
+				w.viewing(func(v *View) bool { j, _ := v.Job(id); return (j.Status == Uploaded) == (k == n-1) })()
+			}
+		}
+	}
+}
+
+func (w *world) hire(n int) {
+	for i := range n {
+		must(w, OpenSession{Worker: Worker{ID: fmt.Sprint("w", i), Boot: "b"}, Session: "s"})
+	}
+}
+
+func (w *world) viewing(right func(*View) bool) func() {
+	return func() {
+		v := w.m.View()
+		defer v.Close()
+		if !right(v) {
+			w.t.Fatal("a wrong answer")
+		}
+	}
+}
+
+// unlimited returns a world whose user "u" meets no limit.
+func unlimited(t testing.TB) *world {
+	w, set := newWorld(t), DefaultSettings()
+	plan := set.Plans["free"]
+	plan.MaxConcurrency, plan.StartCredits, plan.MaxItems, plan.MaxLeased = 10_000, 100_000_000, mostItems, 1_000_000
+	set.Plans["free"], w.dry = plan, 0
+	must(w, genesis(set))
+	must(w, SignIn{NewID: "u"})
+	return w
+}
+
+// TestScale counts allocations, since every row that is read causes some, whatever else the machine is busy with.
+func TestScale(t *testing.T) {
+	for _, c := range scaled {
+		t.Run(c.name, func(t *testing.T) {
+			cost := func(n int) float64 {
+				do := c.prepare(unlimited(t), n)
+				if c.each {
+					return testing.AllocsPerRun(1, do) / float64(n)
+				}
+				return min(testing.AllocsPerRun(1, do), testing.AllocsPerRun(1, do), testing.AllocsPerRun(1, do)) // a flush may fall into one
+			}
+			if few, many := cost(40), cost(400); many > 2*few {
+				t.Errorf("%.0f allocations at 40, %.0f at 400", few, many)
+			}
+		})
+	}
+}
+
+func BenchmarkScale(b *testing.B) {
+	for _, c := range scaled {
+		for _, n := range []int{500, 5000} {
+			b.Run(fmt.Sprint(c.name, "/", n), func(b *testing.B) {
+				do := c.prepare(unlimited(b), n)
+				b.ReportAllocs()
+				for b.Loop() {
+					do()
+				}
+			})
+		}
+	}
+}
+
+// TestLedgerOf_importedAndArchived: a job finds its bookings in the archive, and opens few stretches if it came before they left.
+func TestLedgerOf_importedAndArchived(t *testing.T) {
+	w := unlimited(t)
+	const n = 10
+	for i := range n {
+		event := OldEvent{ID: fmt.Sprint(i), Type: "refund", Amount: 1, Ref: fmt.Sprint("j", i)}
+		must(w, Import{Users: []OldUser{{ID: "u1", Plan: "free", Credits: n, From: i, More: i < n-1, Events: []OldEvent{event}}}})
+	}
+	bring := func(id string) Job {
+		must(w, Import{Jobs: []OldJob{{ID: id, User: "u1", Status: Canceled, Preset: "interior"}}})
+		v := w.m.View()
+		defer v.Close()
+		j, _ := v.Job(id)
+		return j
+	}
+	early := bring("j4")
+	w.damage(func(tx *store.Tx) { jobs.Delete(tx, store.Str(early.ID)) }) // as the archive takes it
+	must(w, PutObject{Object: Object{Bucket: ArchiveBucket, Key: "s1", Upload: "s1", Size: 9, SHA256: segmentHash("s1"), Nodes: []string{"n1"}}})
+	for range n - 1 {
+		w.fold(1)
+	}
+	late := bring("j5")
+	v := w.m.View()
+	defer v.Close()
+	for want, j := range map[int]Job{2: early, n - 1: late} {
+		opened := 0
+		booked, err := v.LedgerOf(j, v.History(j.ID, Mark{}), func(v *View, f BroughtForward) ([]LedgerEntry, error) {
+			opened++
+			return filedStretch(v, f)
+		})
+		if err != nil || len(booked) != 1 || opened != want {
+			t.Errorf("%s: %v, %v; %d stretches opened, want %d", j.ID, booked, err, opened, want)
+		}
+	}
+}
