@@ -76,7 +76,8 @@ func uploading(arrange func(order []int)) func(*world, int) func() {
 
 func (w *world) hire(n int) {
 	for i := range n {
-		must(w, OpenSession{Worker: Worker{ID: fmt.Sprint("w", i), Boot: "b"}, Session: "s"})
+		worker := Worker{ID: fmt.Sprint("w", i), Boot: "boot", GPU: "RTX 4090", SDK: "stoker-go/1", Presets: []string{"interior", "seller"}}
+		must(w, OpenSession{Worker: worker, Session: "session"})
 	}
 }
 
