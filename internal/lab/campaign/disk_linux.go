@@ -89,27 +89,14 @@ func (b *blow) fill(place int, left ...int64) (empty func(), err error) {
 	free := left[b.dice.IntN(len(left))]
 	b.event.Note = fmt.Sprintf("%d MiB free", free)
 	disk := b.data(b.at(place).node.ID)
-	ballast := filepath.Join(disk, "ballast")
-	f, err := os.Create(ballast)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	err = syscall.ENOSPC
-	for tries := 0; errors.Is(err, syscall.ENOSPC) && tries < 10; tries++ { // the node takes room too, 16 MiB at once for its log
+	resize := func(bytes int64) error { return unix.Mount("", disk, "", unix.MS_REMOUNT, fmt.Sprint("size=", bytes)) }
+	// It is made smaller and not filled: gigabytes of ballast take longer than the node takes to use up what was to be left.
+	err = syscall.EINVAL
+	for tries := 0; errors.Is(err, syscall.EINVAL) && tries < 100; tries++ { // the node has taken more room since the look
 		var fs unix.Statfs_t
-		if err := unix.Statfs(disk, &fs); err != nil {
-			return nil, errors.Join(err, os.Remove(ballast))
+		if err = unix.Statfs(disk, &fs); err == nil {
+			err = resize(int64(fs.Blocks-fs.Bfree)*int64(fs.Bsize) + free<<20)
 		}
-		room := int64(fs.Bavail) * int64(fs.Bsize)
-		if room <= free<<20 {
-			err = nil // it has done so itself
-			break
-		}
-		err = syscall.Fallocate(int(f.Fd()), 0, 0, room-free<<20)
 	}
-	if err != nil {
-		return nil, errors.Join(err, os.Remove(ballast))
-	}
-	return func() { os.Remove(ballast) }, nil
+	return func() { _ = resize(smallDisk << 20) }, err // a node that stays full is noticed
 }
