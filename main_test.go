@@ -24,13 +24,15 @@ const module = "github.com/akfldk1028/stoker/"
 // handlers uses stands beside queue. serve wires a node out of all of these. Whoever sees a cluster from outside, the command line and
 // what it is made of, speaks to it through client. The lab measures and attacks all of it.
 var rooms = map[string][]string{
-	"handlers": {"queue", "node", "fsm", "store", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/payment", "internal/query", "internal/webhook"},
+	"handlers": {"queue", "node", "fsm", "store", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/oidc", "internal/payment", "internal/query", "internal/webhook"},
 	"queue":    {"node", "fsm", "store"},
 	"node":     {"fsm", "store", "internal/pki"},
 	"fsm":      {"store"},
 	"store":    {},
 	"client":   {},
 
+	"internal/account": {"internal/archive", "internal/objects", "node", "fsm"},
+	"internal/oidc":    {"fsm"},
 	"internal/archive": {"internal/objects", "node", "fsm"},
 	"internal/backup":  {"internal/objects", "node", "fsm", "store"},
 	"internal/objects": {"node", "fsm", "store"},
@@ -41,7 +43,7 @@ var rooms = map[string][]string{
 	"internal/history": {},
 
 	"internal/serve": {
-		"handlers", "queue", "node", "fsm", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/webhook",
+		"handlers", "queue", "node", "fsm", "internal/account", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/webhook",
 		"client", "internal/cli", "internal/config", "internal/doctor", "internal/otlp", "internal/setup", "internal/show",
 	},
 	"internal/doctor":   {"client", "internal/config", "internal/pki", "internal/setup", "internal/show"},

@@ -55,12 +55,15 @@ type SignInRequest struct {
 	DeviceHash string `json:"device_hash,omitempty"` // a secret: whoever has it is this user; none gives a new user
 }
 
-// SignedIn is who an anonymous device is.
+// SignedIn is who a device or a person is.
 type SignedIn struct {
 	UserID string `json:"user_id"`
 	Token  string `json:"token"`
 	Plan   string `json:"plan"`
 	IsNew  bool   `json:"is_new"`
+
+	Merged   bool `json:"merged,omitzero"`   // the user that asked has become an alias of this one
+	Restored bool `json:"restored,omitzero"` // the account was about to be deleted, and is kept
 }
 
 // SignIn makes or finds the user of a device and holds its token. The same deviceHash always gives the same user; an empty one
@@ -129,6 +132,7 @@ type BillingEvent struct {
 	Amount    int64     `json:"amount"`
 	Balance   int64     `json:"balance"`
 	Ref       string    `json:"ref"`
+	Alias     string    `json:"alias,omitempty"` // the merged user whose row and balance this is; empty: the account's own
 	CreatedAt time.Time `json:"created_at"`
 }
 

@@ -44,6 +44,11 @@ type Account struct {
 	CreatedAt  time.Time `json:"created_at"`
 	Away       string    `json:"away"` // why it may do nothing here: leaving, left, arriving; empty: it lives here
 	Move       *CellMove `json:"move"` // its last one between this cell and another; nil: none
+
+	Links    []Link    `json:"links,omitempty"`
+	AliasOf  string    `json:"alias_of,omitempty"` // the account that it was merged into
+	Aliases  []string  `json:"aliases,omitempty"`  // the users that were merged into it
+	Deletion *Deletion `json:"deletion,omitempty"` // of its account; nil: nobody has asked for it
 }
 
 // UserState is a user after an operator has changed it.

@@ -47,6 +47,9 @@ type Settings struct {
 
 	Webhooks map[string]WebhookSettings `toml:"webhooks" json:"webhooks,omitempty"`
 	Payments *PaymentSettings           `toml:"payments" json:"payments,omitempty"` // nil: nothing is sold
+
+	SignIn   map[string]ProviderSettings `toml:"sign_in" json:"sign_in,omitempty"`
+	Accounts *AccountSettings            `toml:"accounts" json:"accounts,omitempty"`
 }
 
 // PlanSettings are what a user may do at once.
@@ -215,7 +218,8 @@ type UserLine struct {
 	RuleSlots      int       `json:"rule_slots"`
 	Revoked        bool      `json:"revoked"`
 	CreatedAt      time.Time `json:"created_at"`
-	Away           string    `json:"away"` // leaving, left or arriving: another cell has to do with it
+	Away           string    `json:"away"`            // leaving, left or arriving: another cell has to do with it
+	State          string    `json:"state,omitempty"` // merged, deleting or deleted
 }
 
 // UserPage is a stretch of the users, by id. It may be short, or empty, and still have a Next.
@@ -229,6 +233,7 @@ type UserQuery struct {
 	Plan       string
 	MinCredits int64
 	Cursor     string // a page's Next
+	Search     string // a part of an id or, with an @, of an e-mail address
 }
 
 // Users lists users.
@@ -236,6 +241,9 @@ func (o *Operator) Users(ctx context.Context, q UserQuery) (page UserPage, err e
 	query := url.Values{}
 	if q.Plan != "" {
 		query.Set("plan", q.Plan)
+	}
+	if q.Search != "" {
+		query.Set("search", q.Search)
 	}
 	if q.MinCredits != 0 {
 		query.Set("min_credits", strconv.FormatInt(q.MinCredits, 10))

@@ -46,6 +46,9 @@ var (
 	segments = store.NewTable[ArchiveSegment]("segments") // by number
 	archived = store.NewTable[archivedJob]("archived")    // by job
 
+	archivedByUser = store.NewIndex(archived, "user", func(_ store.Key, a archivedJob) []store.Key {
+		return []store.Key{store.Str(a.User)}
+	})
 	segmentsByKey = store.NewIndex(segments, "segments_by_key", func(_ store.Key, s ArchiveSegment) []store.Key {
 		return []store.Key{store.Str(s.Key)}
 	})
@@ -206,6 +209,38 @@ func bondOf(r store.Reader, j Job) Bond {
 		}
 	}
 	return ""
+}
+
+// CompactSegment replaces the file of a segment of jobs by one without the records that no row leads to: those of deleted users, and
+// copies of jobs that did not move. The proposer names what it has left out, and the machine makes sure that none of it is needed.
+type CompactSegment struct {
+	Old     string   `cbor:"1,keyasint"` // key
+	New     string   `cbor:"2,keyasint"`
+	Dropped []string `cbor:"3,keyasint"` // ids of jobs
+	Bytes   int64    `cbor:"4,keyasint"` // of the new file
+	SHA256  []byte   `cbor:"5,keyasint"`
+}
+
+func (c CompactSegment) apply(tx *Tx) (s ArchiveSegment, err error) {
+	file := ArchiveSegment{Key: c.New, Bytes: c.Bytes, SHA256: c.SHA256, Jobs: 1} // it may be left with no job
+	if _, r := file.recorded(tx, append(c.Dropped, c.Old)); r != nil {
+		return s, r
+	}
+	for _, old := range segmentsByKey.Scan(tx, store.Str(c.Old)) {
+		s = old
+	}
+	stale := s.Number == 0 || s.Stretches > 0 || s.Jobs-len(c.Dropped) < s.Archived || isSegment(tx, ArchiveBucket, c.New)
+	for _, id := range c.Dropped {
+		a, _ := archived.Get(tx, store.Str(id))
+		stale = stale || a.Segment == s.Number
+	}
+	if stale {
+		return s, invalid("segment", "the object %q is another one", c.Old)
+	}
+	s.Key, s.Bytes, s.SHA256, s.Jobs = c.New, c.Bytes, c.SHA256, s.Jobs-len(c.Dropped)
+	segments.Put(tx.Tx, store.Uint(s.Number), s)
+	objects.Delete(tx.Tx, objectKey(ArchiveBucket, c.Old))
+	return s, nil
 }
 
 func nextSegment(tx *Tx) uint64 {

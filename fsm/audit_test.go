@@ -574,6 +574,12 @@ func (a *auditor) timers() {
 			ended = append(ended, k)
 		}
 	}
+	for u := range a.v.AllUsers() {
+		if u.Deleted != 0 { // its leases go before their timers
+			maps.DeleteFunc(seen[leaseOld], func(k store.Key, _ int) bool { return !leases.Has(a.v, k) })
+		}
+	}
+	one(a, "export", seen[exportOld], keysOf(a, exports))
 	one(a, "ended lease", seen[leaseOld], ended)
 	a.guarded(seen)
 	a.fleet(seen)

@@ -117,6 +117,9 @@ func (u User) frozen(r store.Reader) *Refusal {
 
 // tied is frozen for an operator, to whom trying again is no answer.
 func (u User) tied(r store.Reader) *Refusal {
+	if u.Deleted != 0 {
+		return Refuse(AccountDeleted, "the account %s was deleted", u.ID)
+	}
 	m, _ := cellMoves.Get(r, store.Str(u.ID))
 	switch u.Away {
 	case Left:
@@ -143,14 +146,6 @@ func (v *View) CellMove(user string) (CellMove, bool) { return cellMoves.Get(v, 
 // KnowsDevice says whether a device has ever signed in here, wherever its user is now.
 func (v *View) KnowsDevice(hash string) bool {
 	return hash != "" && devices.Has(v, store.Str(hash))
-}
-
-// Absent refuses to show a user that does not live here.
-func (v *View) Absent(u User) error {
-	if r := u.absent(v); r != nil {
-		return r
-	}
-	return nil
 }
 
 // LeaveUser begins a move to another cell, or takes back one that is not decided.
@@ -181,8 +176,12 @@ func (c LeaveUser) apply(tx *Tx) (CellMove, error) {
 		return m, invalid("to", "must be the id of another cluster; this one is %s", tx.m.ClusterID)
 	case m.Cell == c.To && (u.Away == Leaving || u.Away == Left && m.Out):
 		return m, nil // it has begun, and may be over
-	case u.Away != "":
+	case u.Away != "" || u.Deleted != 0:
 		return m, u.tied(tx)
+	case u.DeleteAt != 0:
+		return m, u.pending()
+	case u.AliasOf != "" || u.Claimed || len(aliasesOf(tx, u.ID))+len(linksOf(tx, u.ID)) > 0:
+		return m, Refuse(MoveConflict, "%s is linked to a provider or merged with another user, which no other cell would know of", u.ID)
 	case u.DeviceHash == "":
 		return m, Refuse(MoveConflict, "%s has no device: nothing but its token lets it in, and no other cell takes that", u.ID)
 	case imports.Has(tx, store.Str(u.ID)):

@@ -60,6 +60,7 @@ func (v *View) Check() (c Check, err error) {
 	}
 	open := v.checkJobs(&c)
 	v.checkUsers(&c, open)
+	v.checkAccounts(&c)
 	v.checkFeed(&c)
 	v.checkHooks(&c)
 	v.checkObjects(&c)
@@ -79,6 +80,7 @@ func (v *View) checkUsers(c *Check, open map[string]int) {
 			c.Credits += u.Credits
 		}
 		v.checkMove(c, u)
+		v.checkAccount(c, u)
 		if u.Credits != sum[u.ID] || u.Credits < 0 {
 			c.failf("%s has %d credits, its ledger says %d", u.ID, u.Credits, sum[u.ID])
 		}

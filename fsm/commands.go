@@ -124,6 +124,16 @@ func init() {
 		register[MendPayment](181, "MendPayment").since(paymentsLevel),
 		register[KeepEvent](182, "KeepEvent").since(paymentsLevel),
 
+		// accounts
+		register[SignInWith](183, "SignInWith").since(AccountsLevel),
+		register[LinkUser](184, "LinkUser").since(AccountsLevel),
+		register[UnlinkUser](185, "UnlinkUser").since(AccountsLevel).frees(),
+		register[MergeUsers](186, "MergeUsers").since(AccountsLevel),
+		register[DeleteUser](187, "DeleteUser").since(AccountsLevel).frees(),
+		register[EraseUser](188, "EraseUser").since(AccountsLevel).frees(),
+		register[RequestExport](189, "RequestExport").since(AccountsLevel),
+		register[CompactSegment](190, "CompactSegment").since(AccountsLevel).frees(),
+
 		// webhooks
 		register[AdvanceHook](141, "AdvanceHook").since(3).frees(), // else all is posted again and again
 		register[ReportHook](142, "ReportHook").since(3).frees(),

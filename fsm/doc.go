@@ -39,7 +39,7 @@
 //     ready or as much in work as its plan allows, has no claim from that time.
 //   - A job is in the state or in the archive. It leaves the state only with the hash of its
 //     rows, byte for byte as they are in a segment whose object is recorded, and only
-//     when it has ended and nothing refers to it; its id is never taken again.
+//     when it has ended and nothing refers to it; its id is never taken again. Only the deletion of its user removes it.
 //   - So does a booking, behind all that were booked for its user before it, and not while the
 //     job is in the state that it was booked for.
 //   - Each event that a webhook is to be told arrived, is a delivery, is counted as
@@ -54,6 +54,8 @@
 //     gives them up in the entry that says so (LeftUser), after all of its ledger has arrived in the other,
 //     where nothing spends them before it is told (SettleUser). Each step of a move is once by the move's number.
 //   - A user's ledger is one sequence wherever the user lives: what two cells have of it begins the same.
+//   - An alias names an account, and has neither credits nor rules nor links: what a job of its own gives back moves on in the same entry.
+//   - A deleted user's row and ledger stay, and nothing leads to them from a person.
 //   - A version of the settings never changes and is never removed. A job keeps the
 //     price, budgets, times and sizes of the version it was created under.
 //

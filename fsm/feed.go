@@ -30,7 +30,8 @@ const (
 	noteEpoch   noteKind = 12 // text: why it began
 	noteMember  noteKind = 13 // of: node
 
-	noteImport noteKind = 150 // of: job; or user, then num is 1
+	noteImport  noteKind = 150 // of: job; or user, then num is 1
+	noteAccount noteKind = 190 // of: user, text: what happened to it, why: the detail
 )
 
 // note is one change, or a stretch of them in which only the ordinal differs.
@@ -317,6 +318,8 @@ func changeOf(r store.Reader, row feedRow, n note, at Mark) Change {
 		}
 	case noteUser:
 		c.Event, c.User = onUser+"created", n.Of
+	case noteAccount:
+		c.Event, c.User, c.Detail = onUser+string(n.Text), n.Of, n.Why
 	case noteAlarm:
 		c.Event, c.Detail = onCluster+"alarm", Text(strings.TrimSuffix(string(n.Text+": "+n.Why), ": "))
 	case noteEpoch:

@@ -303,12 +303,15 @@ func (c OldUser) again(r store.Reader, u User, s *Settings) Fate {
 	if c.Plan != u.OldPlan {
 		f.Since.Plan = c.Plan
 	}
-	f.Since.Rules = len(c.newer(r))
+	f.Since.Rules = len(c.newer(r, either(u.AliasOf, u.ID)))
 	if !c.Settle || *f.Since == (Since{}) {
 		return f
 	}
 	if r := cmp.Or(c.sane(s), tooLong("email", c.Email, c.AuthProvider), u.tied(r)); r != nil {
 		return refused(c.ID, r)
+	}
+	if u.AliasOf != "" {
+		return inConflict(c.ID, "%s was merged into %s", u.ID, u.AliasOf)
 	}
 	if has := u.Credits + f.Since.Credits; has < 0 || has > maxGrant {
 		return inConflict(c.ID, "it has %d credits here, and %+d in the other stack since it came: that would be %d", u.Credits, f.Since.Credits, has)
@@ -318,9 +321,9 @@ func (c OldUser) again(r store.Reader, u User, s *Settings) Fate {
 }
 
 // newer lists the rules that are not here, or were changed there after what is here.
-func (c OldUser) newer(r store.Reader) (out []Rule) {
+func (c OldUser) newer(r store.Reader, user string) (out []Rule) {
 	for _, rule := range c.Rules {
-		if here, ok := rules.Get(r, ruleKey(c.ID, rule.ID)); !ok || here.UpdatedAt < rule.UpdatedAt {
+		if here, ok := rules.Get(r, ruleKey(user, rule.ID)); !ok || here.UpdatedAt < rule.UpdatedAt {
 			out = append(out, rule)
 		}
 	}
@@ -336,7 +339,7 @@ func (c OldUser) settle(tx *Tx, since Since) {
 	if since.Plan != "" {
 		u.Plan = since.Plan
 	}
-	for _, rule := range c.newer(tx) {
+	for _, rule := range c.newer(tx, u.ID) {
 		if !rules.Has(tx, ruleKey(u.ID, rule.ID)) {
 			u.RuleSlots++
 		}
@@ -524,7 +527,7 @@ func (c OldJob) judge(r store.Reader) Fate {
 	switch {
 	case !ok:
 		return refused(c.ID, Refuse(NotFound, "its user %s is not here", c.User))
-	case u.Away != "":
+	case u.Away != "" || u.Deleted != 0:
 		return refused(c.ID, u.tied(r))
 	case u.Imported == 0:
 		return inConflict(c.ID, "its user %s is here and did not come by import", c.User)
@@ -582,7 +585,7 @@ func (c OldJob) take(tx *Tx, s *Settings, booked []uint64) {
 		if u.OldPlan != "" {
 			u.OldCredits += c.Refund // as the other stack gives it back, if it cancels the job, too
 		}
-		users.Put(tx.Tx, store.Str(u.ID), u)
+		tx.putRefunded(u)
 	}
 	tx.say(note{Kind: noteImport, Of: j.ID})
 	for i, old := range c.Items {

@@ -185,6 +185,12 @@ func populated(t *testing.T) *world {
 	hook, _ := v.Hook("shop")
 	v.Close()
 	must(w, BookPayment{Provider: "stripe", ID: "pi_1", Paid: true, User: "u1", Product: "price_1", Until: summer + year})
+	must(w, LinkUser{User: "u1", Identity: ann})
+	must(w, SignIn{NewID: "alias"})
+	must(w, MergeUsers{User: "alias", Into: "u1"})
+	must(w, RequestExport{User: "u1", ID: "e1"})
+	must(w, SignIn{NewID: "deleted"})
+	must(w, DeleteUser{User: "deleted", Now: true})
 	must(w, KeepEvent{Provider: "stripe", ID: "evt_1", Type: "customer.created", Body: []byte("{}")})
 	must(w, AdvanceHook{Hook: "shop", Turn: hook.Turn, To: Mark{Index: w.index, Ordinal: lastOrdinal}, Failed: undelivered(1, 2)})
 
@@ -234,7 +240,7 @@ func argumentsOf(v *View) map[string][]any {
 		"ACME": {"example.org"}, "AccessKey": {"STOKER1"}, "Secret": {"webhook.shop"}, "SecretOf": {UseJWT, "k1"}, "Secrets": {UseKey},
 		"Token": {[32]byte{1}}, "MayJoin": {"jt1", segmentHash("jt1"), "n9"},
 
-		"User": {"u1"}, "Users": {"", ""}, "Absent": {User{ID: "u3", Away: Left}}, "CellMove": {"u3"}, "KnowsDevice": {"d3"},
+		"User": {"u1"}, "Users": {"", ""}, "Export": {"u1"}, "CellMove": {"u3"}, "KnowsDevice": {"d3"},
 		"Departing": {"u3", Waypoint{}, stretch}, "Rule": {"u1", "r1"}, "RuleByID": {"r1"}, "Rules": {"u1"},
 		"Rehearse": {Import{Users: []OldUser{{ID: "u1"}}}},
 
@@ -255,6 +261,7 @@ func argumentsOf(v *View) map[string][]any {
 
 		"Plan": {"free"}, "Preset": {"interior"}, "SettingsOf": {uint64(1)}, "MayDeploy": {Settings{}, uint64(0)},
 		"Hook": {"shop"}, "HookAhead": {hook}, "Deliveries": {"shop", DeliveryState(""), Mark{}}, "Delivery": {"shop", Mark{Index: 1, Ordinal: 1}},
+		"Account": {"alias"}, "Caller": {"alias"}, "Aliases": {"u1"}, "SameAccount": {"alias", "u1"}, "Links": {"u1"}, "KnowsIdentity": {ann}, "JobIDs": {"u1"},
 		"PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
 		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},
 		"Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},

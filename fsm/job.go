@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/bits"
@@ -143,7 +144,7 @@ func step(tx *Tx, j *Job, to Status, budget int64, detail Text) {
 // owned gives the user's own job; somebody else's is not found.
 func (tx *Tx) owned(user, id string) (Job, *Refusal) {
 	j, ok := jobs.Get(tx, store.Str(id))
-	if !ok || j.User != user {
+	if !ok || !sameAccount(tx, j.User, user) {
 		return j, Refuse(JobNotFound, "no job %q", id)
 	}
 	return j, tx.barred(user)
@@ -152,7 +153,10 @@ func (tx *Tx) owned(user, id string) (Job, *Refusal) {
 // barred refuses the steps of a user who was revoked; at level 1 only new jobs
 // and rules were refused.
 func (tx *Tx) barred(user string) *Refusal {
-	u, _ := users.Get(tx, store.Str(user))
+	u, r := caller(tx, user)
+	if r = cmp.Or(r, u.pending()); r != nil {
+		return r
+	}
 	if u.Revoked && u.Away != Left && tx.level() >= 2 {
 		return Refuse(Forbidden, "this user has been revoked")
 	}
@@ -170,7 +174,7 @@ func end(tx *Tx, j *Job, to Status, detail Text) {
 		book(tx, &u, "refund", refund, j.ID)
 	}
 	u.ActiveJobs--
-	users.Put(tx.Tx, store.Str(u.ID), u)
+	tx.putRefunded(u)
 	dropStaged(tx, *j)
 	keepOf(tx, *j)
 }
@@ -468,7 +472,7 @@ func (c CancelJob) apply(tx *Tx) (Job, error) {
 		tx.deed = deed{Subject: c.Job}
 	}
 	j, ok := jobs.Get(tx, store.Str(c.Job))
-	if !ok || (c.User != "" && j.User != c.User) {
+	if !ok || (c.User != "" && !sameAccount(tx, j.User, c.User)) {
 		return j, Refuse(JobNotFound, "no job %q", c.Job)
 	}
 	if c.User != "" {
@@ -522,7 +526,8 @@ func AutoTooEarly(level uint64) *Refusal {
 func (e Execution) terms(tx *Tx, j Job) (Execution, *Refusal) {
 	preset := presetOf(tx, j)
 	if e.Rule != "" {
-		rule, ok := rules.Get(tx, ruleKey(j.User, e.Rule))
+		owner, _ := accountOf(tx, j.User)
+		rule, ok := rules.Get(tx, ruleKey(owner.ID, e.Rule))
 		switch {
 		case !ok:
 			return e, Refuse(RuleNotFound, "no rule %q", e.Rule)

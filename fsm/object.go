@@ -118,6 +118,9 @@ const maxChecksum = 80
 // that the job was created under, everything else may have MaxObject bytes; before
 // level 3 there was one limit for all.
 func maxUpload(r store.Reader, s Settings, level uint64, key string) int64 {
+	if isExport(level, key) {
+		return MaxExport
+	}
 	_, job, _, ok := parseKey(key)
 	if !ok && level >= 3 {
 		return max(s.MaxUpload, MaxObject)
@@ -142,6 +145,9 @@ func mayPut(r store.Reader, s Settings, level uint64, o Object) *Refusal {
 	if o.Fence != 0 && (!ok || kind == "inputs") {
 		return invalid("fence", "only a job's output is staged under a grant") // nothing would ever publish or drop it
 	}
+	if isExport(level, o.Key) {
+		return mayExport(r, o.Key)
+	}
 	if !ok {
 		return nil
 	}
@@ -156,7 +162,7 @@ func mayPut(r store.Reader, s Settings, level uint64, o Object) *Refusal {
 		if j.Status != Created || idx >= j.Total || o.Key != j.InputKey(idx) {
 			return Refuse(Forbidden, "job %s is %s and waits for no such upload", j.ID, j.Status)
 		}
-		if u, _ := users.Get(r, store.Str(j.User)); u.Revoked && u.Away != Left && level >= 5 {
+		if u, barred := caller(r, j.User); barred != nil || u.Revoked && u.Away != Left && level >= 5 {
 			return Refuse(Forbidden, "this user has been revoked")
 		}
 		return nil

@@ -218,7 +218,8 @@ func either(a, b string) string {
 // settle books what a payment is worth by now and was not booked, and keeps the payment. longer says that a later end of the period has
 // become known.
 func (tx *Tx) settle(p *Payment, longer bool) error {
-	u, lives := users.Get(tx, store.Str(p.User))
+	u, lives := accountOf(tx, p.User)
+	lives = lives && u.Deleted == 0
 	if lives && p.Paid {
 		if r := u.tied(tx); r != nil {
 			return r // before anything is written; the provider tells it again
@@ -237,6 +238,8 @@ func (tx *Tx) settle(p *Payment, longer bool) error {
 		switch {
 		case p.User == "":
 			p.Problem = say("it names no user")
+		case u.Deleted != 0:
+			p.Problem = say("the account %s was deleted", p.User)
 		case !lives:
 			p.Problem = say("no user %q", p.User)
 		case p.Product == "":

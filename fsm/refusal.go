@@ -50,6 +50,11 @@ const (
 	// MoveConflict: this step of a move between two cells cannot be now, or not any more.
 	MoveConflict Code = "MOVE_CONFLICT"
 
+	// AccountConflict: a link or a merge is at odds with what the accounts have.
+	AccountConflict Code = "ACCOUNT_CONFLICT"
+	// AccountDeleted: the account was deleted, or waits for that.
+	AccountDeleted Code = "ACCOUNT_DELETED"
+
 	// PreconditionFailed: the object that an upload was to replace is not what its client says.
 	PreconditionFailed Code = "PRECONDITION_FAILED"
 
@@ -153,7 +158,8 @@ func (r *Refusal) passing(level uint64) bool {
 	switch r.Code {
 	case InsufficientCredits, RuleSlotLimit, UploadIncomplete, JobInvalidTransition, QuorumAtRisk:
 		return level >= 5
-	case ConcurrencyLimit, QueueFull, Unavailable, FeatureLevel, Diverged, SettingsMoved, PlanInUse, PreconditionFailed, OriginUnknown, SequencePassed, UserMoved, MoveConflict:
+	case ConcurrencyLimit, QueueFull, Unavailable, FeatureLevel, Diverged, SettingsMoved, PlanInUse, PreconditionFailed, OriginUnknown, SequencePassed, UserMoved, MoveConflict,
+		AccountConflict, AccountDeleted:
 		return true
 	}
 	return false

@@ -66,16 +66,16 @@ func (c CreateRule) apply(tx *Tx) (Rule, error) {
 	if limit := u.plan(tx.current()).MaxRuleSlots; u.RuleSlots >= limit {
 		return Rule{}, Refuse(RuleSlotLimit, "%d of %d rule slots are in use; delete a rule or change the plan", u.RuleSlots, limit)
 	}
-	if rules.Has(tx, ruleKey(c.User, c.ID)) {
+	if rules.Has(tx, ruleKey(u.ID, c.ID)) {
 		return Rule{}, invalid("id", "the rule exists")
 	}
 	u.RuleSlots++
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	rule := Rule{
-		ID: c.ID, User: c.User, Name: c.Name, Preset: c.Preset, Concepts: c.Concepts,
+		ID: c.ID, User: u.ID, Name: c.Name, Preset: c.Preset, Concepts: c.Concepts,
 		Protect: p.protectOr(c.Protect), CreatedAt: tx.wall(), UpdatedAt: tx.wall(),
 	}
-	rules.Put(tx.Tx, ruleKey(c.User, c.ID), rule)
+	rules.Put(tx.Tx, ruleKey(u.ID, c.ID), rule)
 	return rule, nil
 }
 
@@ -89,10 +89,11 @@ type UpdateRule struct {
 }
 
 func (c UpdateRule) apply(tx *Tx) (Rule, error) {
-	if _, r := tx.member(c.User); r != nil {
+	u, r := tx.member(c.User)
+	if r != nil {
 		return Rule{}, r
 	}
-	rule, ok := rules.Get(tx, ruleKey(c.User, c.ID))
+	rule, ok := rules.Get(tx, ruleKey(u.ID, c.ID))
 	if !ok {
 		return Rule{}, Refuse(RuleNotFound, "no rule %q", c.ID)
 	}
@@ -116,7 +117,7 @@ func (c UpdateRule) apply(tx *Tx) (Rule, error) {
 		rule.Name = *c.Name
 	}
 	rule.UpdatedAt = tx.wall()
-	rules.Put(tx.Tx, ruleKey(c.User, c.ID), rule)
+	rules.Put(tx.Tx, ruleKey(u.ID, c.ID), rule)
 	return rule, nil
 }
 
@@ -136,10 +137,10 @@ func (c DeleteRule) apply(tx *Tx) (RuleDeleted, error) {
 	if r != nil {
 		return RuleDeleted{}, r
 	}
-	if !rules.Has(tx, ruleKey(c.User, c.ID)) {
+	if !rules.Has(tx, ruleKey(u.ID, c.ID)) {
 		return RuleDeleted{}, Refuse(RuleNotFound, "no rule %q", c.ID)
 	}
-	rules.Delete(tx.Tx, ruleKey(c.User, c.ID))
+	rules.Delete(tx.Tx, ruleKey(u.ID, c.ID))
 	u.RuleSlots--
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	return RuleDeleted{c.ID}, nil

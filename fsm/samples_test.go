@@ -14,6 +14,7 @@ func samples() []Proposal {
 	s.Replicas, s.Retention.Prefixes = 2, []PrefixKeep{{Prefix: "tmp/", For: 14}}
 	s.Webhooks = map[string]Webhook{"shop": {URL: "http://10.0.0.9/stoker", Events: []string{EventJobDone}, Secrets: []string{"webhook.shop"}, AllowPrivate: true, Disabled: true}}
 	s.Payments = &Payments{Products: map[string]Product{"price_1": {Credits: 1, Plan: "pro"}}, CollectRefunds: true, Sandbox: true, ReturnTo: "https://app.example.org/paid"}
+	s.SignIn, s.DeleteAfter = map[string]Provider{"apple": {Issuer: "https://apple", ClientIDs: []string{"app"}, HashedNonce: true}}, 15
 	name := "Whiter"
 	begin := genesis(s)
 	begin.JWTKeys[0].CreatedAt, begin.ObjectKey.CreatedAt, begin.ObjectKey.Until = 5, 6, 7
@@ -149,6 +150,14 @@ func samples() []Proposal {
 		Propose(BookPayment{
 			Provider: "stripe", ID: "pi_1", At: 1, Paid: true, User: "u1", Product: "price_1", Quantity: 2, Money: "4.99 EUR", Until: 3, Refunded: 4, Disputed: &o.Size, Of: "in_1",
 		}),
+		Propose(SignInWith{Identity: ann, User: "u1", NewID: "u9"}),
+		Propose(LinkUser{User: "u1", Identity: ann}),
+		Propose(UnlinkUser{User: "u1", Provider: "apple", Own: true}),
+		Propose(MergeUsers{User: "u2", Into: "u1"}),
+		Propose(DeleteUser{User: "u1", Own: true, Now: true, Undo: true}),
+		Propose(EraseUser{User: "u1"}),
+		Propose(RequestExport{User: "u1", ID: "e1", Own: true, Fresh: true}),
+		Propose(CompactSegment{Old: "jobs/1", New: "jobs/2", Bytes: 1, SHA256: o.SHA256, Dropped: []string{"done"}}),
 		Propose(MendPayment{Provider: "stripe", ID: "pi_1", User: "u1", Product: "price_1"}),
 		Propose(KeepEvent{Provider: "stripe", ID: "evt_1", Type: "customer.created", Body: []byte("{}")}),
 		Propose(AdvanceHook{Hook: "shop", Turn: 1, Lost: 2, To: Mark{Index: 3, Ordinal: 4}, Arrived: 5, Failed: []Undelivered{{

@@ -277,6 +277,21 @@ var wordings = []wording{
 	{"product_id", "a product's id is 1 to 200 visible ASCII characters", ""},
 	{"product_worth", "must be worth credits, a plan or both", ""},
 
+	// accounts
+	{"linked_otherwise", "%s is linked to another account at %s; unlink that one first", "user provider"},
+	{"account_limit", "an account has at most %d %s", "most what"},
+	{"other_account", "this sign-in belongs to another account; to change accounts, sign in without a token", ""},
+	{"link_taken", "this sign-in belongs to %s: unlink it there, or merge the two users", "user"},
+	{"not_linked", "%s is not linked to %.80q", "user provider"},
+	{"last_link", "this is the only way to sign in to the account; link another provider first", ""},
+	{"was_merged", "%s was merged into %s", "user account"},
+	{"merged_into", "into %s", "account"},
+	{"rule_in_both", "both users have a rule %s; delete one of them first", "rule"},
+	{"account_deleting", "the account %s is about to be deleted; signing in again keeps it", "user"},
+	{"account_deleted", "the account %s was deleted", "user"},
+	{"export_unwanted", "nobody waits for this export", ""},
+	{"move_linked", "%s is linked to a provider or merged with another user, which no other cell would know of", "user"},
+
 	// the archive
 	{"archive_entry", "%d are too many for one entry, at most %d are allowed", "count most"},
 	{"not_in_archive", "no object %q is in the archive; what is in no segment stays", "key"},

@@ -36,6 +36,9 @@ type Settings struct {
 
 	Webhooks map[string]Webhook `cbor:"42,keyasint,omitempty"` // by name
 	Payments *Payments          `cbor:"43,keyasint,omitempty"` // nil: nothing is sold
+
+	SignIn      map[string]Provider `cbor:"44,keyasint,omitempty"` // by name
+	DeleteAfter int64               `cbor:"45,keyasint,omitempty"` // ns that a deleted account waits; 0: [DefaultDeleteAfter]
 }
 
 // DefaultPictureTypes are what phones and browsers make. They are not part of
@@ -257,6 +260,7 @@ func (s Settings) flawsAt(level uint64) []Field {
 	s.Rates.flaws(&f)
 	s.webhookFlaws(&f, level)
 	s.Payments.flaws(&f, s.Plans)
+	s.accountFlaws(&f)
 	if len(f) == 0 {
 		f.unless(len(encode(s)) <= maxSettings, "settings", "are larger than %d KiB", maxSettings>>10)
 	}

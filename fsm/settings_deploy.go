@@ -99,6 +99,9 @@ func (tx *Tx) deploy(s Settings, base uint64, d Deployment) (Deployed, error) {
 
 // TooEarly refuses what released nodes of a level do not read, and would leave out.
 func (s Settings) TooEarly(level uint64) error {
+	if (s.SignIn != nil || s.DeleteAfter != 0) && level < AccountsLevel {
+		return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", "sign_in or accounts", AccountsLevel, level)
+	}
 	if s.Payments != nil && level < paymentsLevel {
 		return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", "payments", paymentsLevel, level)
 	}
@@ -112,6 +115,9 @@ func (s Settings) TooEarly(level uint64) error {
 
 // knownAt leaves out what released nodes of the level do not read.
 func (s Settings) knownAt(level uint64) Settings {
+	if level < AccountsLevel {
+		s.SignIn, s.DeleteAfter = nil, 0
+	}
 	if level < paymentsLevel {
 		s.Payments = nil
 	}

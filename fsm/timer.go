@@ -37,6 +37,9 @@ const (
 
 	periodOver timerKind = 180 // ref: user
 	unreadOld  timerKind = 181 // ref: index, ordinal
+
+	deletionDue timerKind = 190 // ref: user
+	exportOld   timerKind = 191 // ref: user
 )
 
 // fires says what each kind does. It is filled in init because what fires may
@@ -75,6 +78,9 @@ func init() {
 
 		periodOver: planRanOut,
 		unreadOld:  forgetEvent,
+
+		deletionDue: closeAccount,
+		exportOld:   dropExport,
 	}
 }
 

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -29,6 +31,11 @@ type User struct {
 
 	Period *Period `cbor:"170,keyasint,omitempty"` // the plan that was paid for; nil: it has no end
 	Owes   int64   `cbor:"171,keyasint,omitempty"` // credits that were spent, and whose price was paid back; see Payments.CollectRefunds
+
+	AliasOf  string `cbor:"180,keyasint,omitempty"` // the account that it was merged into
+	Claimed  bool   `cbor:"181,keyasint,omitempty"` // a sign-in has found it by Email
+	DeleteAt int64  `cbor:"182,keyasint,omitempty"` // machine clock: when its deletion is due
+	Deleted  int64  `cbor:"183,keyasint,omitempty"` // wall clock, ns
 }
 
 var (
@@ -49,10 +56,14 @@ type SignIn struct {
 	NewID      string `cbor:"2,keyasint"` // for the user if it is a new one
 }
 
-// SignedIn answers SignIn.
+// SignedIn answers SignIn and SignInWith.
 type SignedIn struct {
 	User  User `cbor:"1,keyasint"`
 	IsNew bool `cbor:"2,keyasint"`
+
+	Alias    string `cbor:"3,keyasint,omitempty"` // the device's own user, if that is an alias of User
+	Merged   bool   `cbor:"4,keyasint,omitempty"` // the user who asked has become an alias of User
+	Restored bool   `cbor:"5,keyasint,omitempty"` // it was about to be deleted
 }
 
 func (c SignIn) apply(tx *Tx) (SignedIn, error) {
@@ -64,30 +75,45 @@ func (c SignIn) apply(tx *Tx) (SignedIn, error) {
 	}
 	if c.DeviceHash != "" {
 		if id, known := devices.Get(tx, store.Str(c.DeviceHash)); known {
-			u, _ := users.Get(tx, store.Str(id))
-			if r := u.absent(tx); r != nil {
+			u, r := tx.maySignIn(id)
+			if r != nil {
 				return SignedIn{}, r
 			}
-			if u.Revoked {
-				return SignedIn{}, Refuse(Forbidden, "this user has been revoked")
+			a := SignedIn{User: u}
+			a.Restored = tx.keepUser(&a.User)
+			if u.ID != id {
+				a.Alias = id
 			}
-			return SignedIn{User: u}, nil
+			return a, nil
 		}
 	}
 	if c.NewID == "" || users.Has(tx, store.Str(c.NewID)) {
 		return SignedIn{}, invalid("user_id", "a new id is needed")
 	}
-	u := User{ID: c.NewID, Plan: firstPlan, DeviceHash: c.DeviceHash, CreatedAt: tx.wall()}
+	return SignedIn{User: tx.newUser(c.NewID, c.DeviceHash), IsNew: true}, nil
+}
+
+// maySignIn returns the account that a user signs in to. One that waits for its deletion may.
+func (tx *Tx) maySignIn(id string) (User, *Refusal) {
+	u, r := caller(tx, id)
+	if r = cmp.Or(r, u.absent(tx)); r == nil && u.Revoked {
+		r = Refuse(Forbidden, "this user has been revoked")
+	}
+	return u, r
+}
+
+func (tx *Tx) newUser(id, device string) User {
+	u := User{ID: id, Plan: firstPlan, DeviceHash: device, CreatedAt: tx.wall()}
 	tx.say(note{Kind: noteUser, Of: u.ID})
 	if start := tx.current().Plans[firstPlan].StartCredits; start > 0 {
 		book(tx, &u, "signup", start, "")
 	}
 	users.Put(tx.Tx, store.Str(u.ID), u)
-	if c.DeviceHash != "" {
-		devices.Put(tx.Tx, store.Str(c.DeviceHash), u.ID)
+	if device != "" {
+		devices.Put(tx.Tx, store.Str(device), u.ID)
 	}
 	tx.changes.Tally.Users++
-	return SignedIn{User: u, IsNew: true}, nil
+	return u
 }
 
 // GrantCredits writes credits to a user's ledger with a reason. A negative
@@ -102,10 +128,8 @@ type GrantCredits struct {
 const maxGrant = 1_000_000_000_000
 
 func (c GrantCredits) apply(tx *Tx) (User, error) {
-	u, ok := users.Get(tx, store.Str(c.User))
-	switch r := u.tied(tx); {
-	case !ok:
-		return u, Refuse(NotFound, "no user %q", c.User)
+	u, r := tx.changeable(c.User)
+	switch {
 	case r != nil:
 		return u, r
 	case c.Amount == 0 || c.Amount > maxGrant || c.Amount < -maxGrant:
@@ -131,11 +155,8 @@ type SetPlan struct {
 }
 
 func (c SetPlan) apply(tx *Tx) (User, error) {
-	u, ok := users.Get(tx, store.Str(c.User))
-	if !ok {
-		return u, Refuse(NotFound, "no user %q", c.User)
-	}
-	if r := u.tied(tx); r != nil {
+	u, r := tx.changeable(c.User)
+	if r != nil {
 		return u, r
 	}
 	if _, known := tx.current().Plans[c.Plan]; !known {
@@ -150,7 +171,7 @@ func (c SetPlan) apply(tx *Tx) (User, error) {
 
 func (c SetPlan) deed() deed { return deed{Subject: c.User, Detail: Text(c.Plan)} }
 
-// RevokeUser signs a user out for good, or lets it in again. Its open jobs go on.
+// RevokeUser signs a user out for good, or lets it in again. Its open jobs go on. Of an alias it signs out that one's device alone.
 type RevokeUser struct {
 	User    string `cbor:"1,keyasint"`
 	Revoked bool   `cbor:"2,keyasint"`
@@ -171,7 +192,7 @@ func (c RevokeUser) apply(tx *Tx) (User, error) {
 	}
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	if u.Revoked {
-		tx.changes.revoked("user " + u.ID)
+		tx.signOut(u.ID)
 	}
 	return u, nil
 }
@@ -183,14 +204,51 @@ func (c RevokeUser) deed() deed {
 	return deed{Subject: c.User}
 }
 
-// member gives a user that may act.
-func (tx *Tx) member(id string) (User, *Refusal) {
-	u, ok := users.Get(tx, store.Str(id))
+// caller returns the account that the token or the device of a user opens.
+func caller(r store.Reader, id string) (User, *Refusal) {
+	u, ok := users.Get(r, store.Str(id))
 	switch {
-	case !ok:
+	case !ok || u.Deleted != 0:
 		return u, Refuse(AuthInvalidToken, "no such user; sign in again")
-	case u.Revoked && u.Away != Left:
+	case u.AliasOf == "":
+		return u, nil
+	case u.Revoked:
 		return u, Refuse(Forbidden, "this user has been revoked")
 	}
-	return u, u.frozen(tx)
+	u, _ = users.Get(r, store.Str(u.AliasOf))
+	return u, nil
+}
+
+// member gives the account of a user that may act.
+func (tx *Tx) member(id string) (User, *Refusal) {
+	u, r := caller(tx, id)
+	if r == nil && u.Revoked && u.Away != Left {
+		r = Refuse(Forbidden, "this user has been revoked")
+	}
+	return u, cmp.Or(r, u.pending(), u.frozen(tx))
+}
+
+// Caller returns the account of a user that may read.
+func (v *View) Caller(id string) (User, error) {
+	u, r := caller(v, id)
+	if r == nil && u.Revoked && (u.Away == "" || u.Away == Leaving) {
+		r = Refuse(Forbidden, "this user has been revoked")
+	}
+	if r = cmp.Or(r, u.pending(), u.absent(v)); r != nil {
+		return u, r
+	}
+	return u, nil
+}
+
+// State returns "merged", "deleting", "deleted", or "" for an account in use.
+func (u User) State() string {
+	switch {
+	case u.AliasOf != "":
+		return "merged"
+	case u.DeleteAt != 0:
+		return "deleting"
+	case u.Deleted != 0:
+		return "deleted"
+	}
+	return ""
 }

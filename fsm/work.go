@@ -153,7 +153,8 @@ func (c ExpireLeases) rows(v outlook) (n int) {
 
 // A plan's change writes the class on what its user has waiting.
 func (c SetPlan) rows(v outlook) int {
-	s, _ := shares.Get(v, store.Str(c.User))
+	u, _ := accountOf(v, c.User)
+	s, _ := shares.Get(v, store.Str(u.ID))
 	n := 0
 	for _, ready := range s.Waiting {
 		n += ready
@@ -203,6 +204,9 @@ func (t timer) rows(r store.Reader) int {
 	case jobDeadline:
 		id, _ := ref.PopStr()
 		return 16 + 3*itemsOf(r, id)
+	case deletionDue:
+		id, _ := ref.PopStr()
+		return 16 + accountRows(r, id)
 	case uploadOld:
 		_, ref = ref.PopStr()
 		_, ref = ref.PopStr()

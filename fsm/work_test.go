@@ -13,13 +13,14 @@ var constant = strings.Fields(`
 	Genesis RegisterOrigin SetNode RaiseAlarm ClearAlarm SignIn GrantCredits RevokeUser CreateRule UpdateRule DeleteRule
 	Callback PauseQueue DeleteObject CreateUpload PutPart SetMember CreateJoinToken UseJoinToken RevokeJoinToken RemoveMember DrainNode
 	SetAutopilot RecordBackup ForgetBackup RotateCA StepCA KeepACME CreateToken RevokeToken PutSecret DeleteSecret Note RollJWT
-	CreateKey RevokeKey LeaveUser SettleUser RedeliverHook CloseSession KeepEvent`)
+	CreateKey RevokeKey LeaveUser SettleUser RedeliverHook CloseSession KeepEvent LinkUser UnlinkUser RequestExport CompactSegment`)
 
 // limited are bounded by a limit that their own tests hold.
 var limited = map[string]string{
 	"Upgrade": "once for each level", "Restored": "offline, before the cluster begins", "Rekey": "as many secrets as come with it",
 	"Import": "importRows", "ArriveUser": "maxArriving", "LeftUser": "the rules that a plan allows", "ArchiveJobs": "stepBytes of package archive",
 	"FoldLedger": "maxFolded", "Deploy": "recapBatch", "Rollback": "recapBatch", "AdvanceHook": "MaxBacklog", "ReportHook": "MaxBacklog",
+	"SignInWith": "as MergeUsers", "MergeUsers": "maxRules, maxAliases", "DeleteUser": "as MergeUsers", "EraseUser": "eraseRows",
 	"BookPayment": "as SetPlan", "MendPayment": "as SetPlan", "Lease": "what the workers who wait have room for", "Report": "one lease", "Release": "one lease", "ExpireLeases": "expireLeases of package queue",
 	"OpenSession": "one worker's leases", "SetWorker": "one worker's leases", "SetHolder": "maxHeld", "DeleteObjects": "MaxDelete", "DeleteMatching": "MaxDelete",
 	"ConfirmUpload": "it reads", "ConfirmOutside": "it reads", "PutObject": "as ExecuteJob", "CopyObject": "as ExecuteJob", "CompleteUpload": "MaxPart", "AbortUpload": "MaxPart", "KickDead": "as RetryJob", "DropDead": "dropBatch",

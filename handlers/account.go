@@ -1,7 +1,9 @@
 package handlers
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -40,11 +42,7 @@ func (s *Server) me(c *call, _ nothing) (client.Me, error) {
 	if err != nil {
 		return client.Me{}, err
 	}
-	u, err := c.account(v)
-	if err != nil {
-		return client.Me{}, err
-	}
-	return accountOf(v, u), nil
+	return accountOf(v, c.account), nil
 }
 
 func accountOf(v *fsm.View, u fsm.User) client.Me {
@@ -67,7 +65,7 @@ func (s *Server) billing(c *call, in page) (out paged[client.BillingPage], err e
 	if err != nil {
 		return out, err
 	}
-	out.List, out.Next, err = s.ledgerOf(v, c.user, in)
+	out.List, out.Next, err = s.ledgerOf(v, c.account.ID, in)
 	return out, c.hushed(err)
 }
 
@@ -76,16 +74,29 @@ func (s *Server) billing(c *call, in page) (out paged[client.BillingPage], err e
 // is refused with an *archive.Unreadable.
 func (s *Server) ledgerOf(v *fsm.View, user string, in page) (out client.BillingPage, next *string, err error) {
 	var last fsm.Mark
-	for e, err := range v.WholeLedger(user, in.before(), s.archive.Stretch) {
+	bookings := func(id string) iter.Seq[fsm.LedgerEntry] {
+		return func(yield func(fsm.LedgerEntry) bool) {
+			for e, unreadable := range v.WholeLedger(id, in.before(), s.archive.Stretch) {
+				if err = cmp.Or(err, unreadable); !yield(e) {
+					return
+				}
+			}
+		}
+	}
+	for e := range withAliases(v, user, bookings, func(a, b fsm.LedgerEntry) bool { return a.Mark().Follows(b.Mark()) }) {
 		if err != nil && len(out.Events) == 0 {
 			return out, nil, err
 		}
 		if err != nil || len(out.Events) == in.most() {
 			return out, cursorAt(last), nil
 		}
+		alias := ""
+		if e.User != user {
+			alias = e.User
+		}
 		last = e.Mark()
 		out.Events = append(out.Events, client.BillingEvent{
-			ID: client.Position("l_" + cursorText(last)), Type: e.Type, Amount: e.Amount, Balance: e.Balance, Ref: e.Ref, CreatedAt: stamp(e.At),
+			ID: client.Position("l_" + cursorText(last)), Type: e.Type, Amount: e.Amount, Balance: e.Balance, Ref: e.Ref, Alias: alias, CreatedAt: stamp(e.At),
 		})
 	}
 	return out, nil, nil

@@ -147,7 +147,7 @@ func (s *Server) adminJobs(c *call, in anybodysJobs) (out paged[client.JobLines]
 		if _, ok := v.User(in.User); !ok {
 			return out, noUser(in.User)
 		}
-		rows = v.Jobs(in.User, in.before())
+		rows = accountJobs(v, in.User, in.before())
 	}
 	last, skipped, l := fsm.Mark{}, 0, c.links()
 	for j := range rows {

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/url"
@@ -14,6 +15,7 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/oidc"
 )
 
 // settingsExample are settings, for the descriptions of routes.
@@ -216,6 +218,13 @@ type settingsForm struct {
 	Hooks   map[string]hookForm   `json:"webhooks,omitempty"`
 
 	Payments *client.PaymentSettings `json:"payments,omitzero"`
+
+	SignIn   map[string]client.ProviderSettings `json:"sign_in,omitempty"`
+	Accounts *accountsForm                      `json:"accounts,omitzero"`
+}
+
+type accountsForm struct {
+	DeleteAfter span `json:"delete_after"`
 }
 
 type planForm struct {
@@ -361,6 +370,13 @@ func formOf(s fsm.Settings) settingsForm {
 		}
 		f.Hooks[name] = hookForm(h)
 	}
+	f.SignIn = map[string]client.ProviderSettings{}
+	for name, p := range s.SignIn {
+		f.SignIn[name] = client.ProviderSettings(p)
+	}
+	if s.DeleteAfter != 0 {
+		f.Accounts = &accountsForm{span(s.DeleteAfter)}
+	}
 	if p := s.Payments; p != nil {
 		f.Payments = &client.PaymentSettings{CollectRefunds: p.CollectRefunds, Products: map[string]client.ProductSettings{}}
 		f.Payments.Stripe.ReturnTo, f.Payments.RevenueCat.Sandbox = p.ReturnTo, p.Sandbox
@@ -385,6 +401,12 @@ func (f settingsForm) check(wrong *flaws) {
 	for i, kind := range f.Limits.PictureTypes {
 		wrong.unless(slices.Contains(objects.PictureKinds(), kind), fmt.Sprintf("limits.picture_types[%d]", i), "would match no picture; there are %s", strings.Join(objects.PictureKinds(), ", "))
 	}
+	for _, name := range slices.Sorted(maps.Keys(f.SignIn)) {
+		wrong.unless(saneName.MatchString(name), "sign_in."+name, "a provider's name is made of letters, digits, _ and -")
+		wrong.unless(oidc.Secure(cmp.Or(f.SignIn[name].Issuer, oidc.Preset(name))), "sign_in."+name+".issuer",
+			"must be the https address that the provider's ID tokens have as iss; only apple and google need none")
+	}
+	wrong.unless(f.Accounts == nil || f.Accounts.DeleteAfter > 0, "accounts.delete_after", "must be more than 0s; without [accounts] it is 14d")
 	for _, name := range slices.Sorted(maps.Keys(f.Hooks)) {
 		u, err := url.Parse(f.Hooks[name].URL)
 		wrong.unless(err == nil && u.Hostname() != "", "webhooks."+name+".url", "is no address that can be reached, as in https://shop.example.org/stoker")
@@ -433,6 +455,16 @@ func (f settingsForm) settings() fsm.Settings {
 		}
 		h.Events, h.Secrets = some(h.Events), some(h.Secrets)
 		s.Webhooks[name] = fsm.Webhook(h)
+	}
+	for name, p := range f.SignIn {
+		if s.SignIn == nil {
+			s.SignIn = map[string]fsm.Provider{}
+		}
+		p.Issuer = cmp.Or(p.Issuer, oidc.Preset(name))
+		s.SignIn[name] = fsm.Provider(p)
+	}
+	if f.Accounts != nil {
+		s.DeleteAfter = int64(f.Accounts.DeleteAfter)
 	}
 	if p := f.Payments; p != nil {
 		s.Payments = &fsm.Payments{CollectRefunds: p.CollectRefunds, ReturnTo: p.Stripe.ReturnTo, Sandbox: p.RevenueCat.Sandbox}

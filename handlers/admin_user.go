@@ -40,7 +40,7 @@ var userRoutes = []route{
 // usersOf chooses users.
 type usersOf struct {
 	Plan       string   `query:"plan" doc:"only those on it"`
-	Search     string   `query:"search" doc:"only those with this in their id"`
+	Search     string   `query:"search" doc:"only those with this in their id or, if it has an @, in an e-mail address"`
 	MinCredits credits  `query:"min_credits" doc:"only those with so many credits"`
 	Cursor     userMark `query:"cursor" doc:"where the last page ended"`
 	Limit      lines    `query:"limit" doc:"50 at most"`
@@ -84,14 +84,25 @@ func (s *Server) adminUsers(c *call, in usersOf) (out paged[client.UserPage], er
 			break
 		}
 		looked++
-		if last = u.ID; u.Credits >= int64(in.MinCredits) && strings.Contains(strings.ToLower(u.ID), text) {
+		if last = u.ID; u.Credits >= int64(in.MinCredits) && userMatches(v, u, text) {
 			out.List.Users = append(out.List.Users, client.UserLine{
 				UserID: u.ID, Plan: u.Plan, Credits: u.Credits, ConcurrentJobs: u.ActiveJobs, RuleSlots: u.RuleSlots,
-				Revoked: u.Revoked, CreatedAt: stamp(u.CreatedAt), Away: string(u.Away),
+				Revoked: u.Revoked, CreatedAt: stamp(u.CreatedAt), Away: string(u.Away), State: u.State(),
 			})
 		}
 	}
 	return out, nil
+}
+
+func userMatches(v *fsm.View, u fsm.User, search string) bool {
+	known := u.ID
+	if strings.Contains(search, "@") {
+		known = u.Email
+		for _, l := range v.Links(u.ID) {
+			known += " " + l.Email
+		}
+	}
+	return strings.Contains(strings.ToLower(known), search)
 }
 
 // userID is a user's id in a path. What cannot be one is not found.
@@ -128,6 +139,10 @@ func (s *Server) adminUser(c *call, in userPage) (out paged[client.Account], err
 	}
 	out.Next, out.List = next, client.Account{
 		Me: accountOf(v, u), BillingPage: ledger, Revoked: u.Revoked, CreatedAt: stamp(u.CreatedAt), Away: string(u.Away),
+		Links: linksOf(v, u.ID), AliasOf: u.AliasOf, Aliases: v.Aliases(u.ID),
+	}
+	if account, _ := v.Account(u.ID); account.State() != "" {
+		out.List.Deletion = new(deletionOf(v, account))
 	}
 	if c.admin { // it opens the account
 		out.List.DeviceHash = u.DeviceHash

@@ -42,6 +42,8 @@ type call struct {
 	sent   []byte    // the same, byte by byte, where a signature covers it
 	waits  bool      // for the log, among those whose number is bounded
 
+	account fsm.User // of user, as the last view has it: another user if that is an alias
+
 	traced func(status int) // ends the call's part of its trace
 
 	token    string // of the state that the answer reflects
@@ -161,7 +163,7 @@ func (c *call) view() (*fsm.View, error) {
 	}
 	c.views = append(c.views, v)
 	if c.user != "" {
-		if _, err := c.account(v); err != nil {
+		if c.account, err = v.Caller(c.user); err != nil {
 			return nil, err
 		}
 	}
@@ -176,18 +178,6 @@ func (c *call) local() *fsm.View {
 		c.token = tokenText(v.Epoch(), v.Index())
 	}
 	return v
-}
-
-// account gives the caller's row, or refuses one that may not act.
-func (c *call) account(v *fsm.View) (fsm.User, error) {
-	u, ok := v.User(c.user)
-	switch {
-	case !ok:
-		return u, fsm.Refuse(fsm.AuthInvalidToken, "no such user; sign in again")
-	case u.Revoked && (u.Away == "" || u.Away == fsm.Leaving):
-		return u, fsm.Refuse(fsm.Forbidden, "this user has been revoked")
-	}
-	return u, v.Absent(u)
 }
 
 // everywhere waits, after a right was taken away, until no node grants it any more out of a state that is behind.

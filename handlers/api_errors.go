@@ -14,6 +14,7 @@ import (
 const (
 	authRequired         fsm.Code = "AUTH_REQUIRED"
 	authExpiredToken     fsm.Code = "AUTH_EXPIRED_TOKEN"
+	idTokenInvalid       fsm.Code = "ID_TOKEN_INVALID"
 	callbackUnauthorized fsm.Code = "CALLBACK_UNAUTHORIZED"
 	methodNotAllowed     fsm.Code = "METHOD_NOT_ALLOWED"
 	bodyTooLarge         fsm.Code = "BODY_TOO_LARGE"
@@ -37,6 +38,7 @@ var statusOf = map[fsm.Code]int{
 	positionGone: 410, fsm.IdempotencyMismatch: 422,
 	fsm.ConcurrencyLimit: 429, fsm.QueueFull: 429, rateLimited: 429,
 	fsm.JoinRefused: 403, fsm.MemberExists: 409, fsm.MemberRemoved: 409, fsm.QuorumAtRisk: 409, node.LastCopy: 409,
+	idTokenInvalid: 401, fsm.AccountDeleted: 403, fsm.AccountConflict: 409,
 	sqlError: 400, sqlReadOnly: 400, sqlLimit: 400,
 	fsm.SettingsMoved: 409, fsm.PlanInUse: 409, fsm.MoveConflict: 409, fsm.UserMoved: 421,
 	storageFull: 507, internalError: 500, fsm.Unavailable: 503, fsm.Diverged: 503, outcomeUnknown: 504,

@@ -545,7 +545,7 @@ func refusedWith(r route) []int {
 		if r.method != "GET" {
 			all = append(all, 409, 422, 504, 507)
 		}
-		if r.who == user || r.path == pathSignIn {
+		if r.who == user || r.signsIn() {
 			all = append(all, 421)
 		}
 	}
@@ -568,9 +568,12 @@ func (d *describer) operation(r route) *openapi3.Operation {
 		}
 		op.Security.With(need)
 	}
+	if r.path == pathSignInWith { // with a token or without
+		op.Security.With(openapi3.SecurityRequirement{}).With(openapi3.SecurityRequirement{securityOf[user][0]: {}})
+	}
 	op.Tags = []string{map[who]string{user: "app", worker: "worker", adminRead: "operator", adminOperate: "operator", admin: "operator"}[r.who]}
 	switch {
-	case r.path == pathSignIn:
+	case r.signsIn():
 		op.Tags = []string{"app"}
 	case strings.HasPrefix(r.path, "/admin/"):
 		op.Tags = []string{"operator"}
@@ -656,6 +659,11 @@ func (d *describer) answer(op *openapi3.Operation, r route) {
 			media.Example = r.answer
 		}
 		res.Content = openapi3.Content{r.media: media}
+		if r.media == mediaZip {
+			r.status, r.media, r.out, r.returns, r.answer = 202, "", reflect.TypeFor[client.AccountExport](), "It is being made; ask again", exampleExport
+			d.answer(op, r)
+			op.Responses.Status(202).Value.Headers["Retry-After"] = headerRef("RetryAfter")
+		}
 		return
 	case r.out == reflect.TypeFor[sent]():
 		return

@@ -160,6 +160,9 @@ func TestOpenAPI_AgreesWithTheTable(t *testing.T) {
 				schemes = append(schemes, strings.Join(append([]string{scheme}, scopes...), " "))
 			}
 		}
+		if r.path == pathSignInWith {
+			r.who = user // if it has a token
+		}
 		if !slices.Equal(schemes, securityOf[r.who]) {
 			t.Errorf("%s: described for %v, the table says %v", name, schemes, securityOf[r.who])
 		}

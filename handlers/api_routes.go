@@ -65,8 +65,10 @@ func lineOf(method, path string, who who, status int, handler any, says *spec) r
 	}}
 }
 
-// pathSignIn has limits of its own.
 const pathSignIn = "/auth/anon"
+
+// signsIn reports whether the route may make a user. Those have limits of their own.
+func (r route) signsIn() bool { return r.path == pathSignIn || r.path == pathSignInWith }
 
 // nothing is the In of a call that says no more than its path.
 type nothing struct{}
@@ -84,7 +86,7 @@ type with[ID, Body any] struct {
 
 // routes is the whole API but for the objects (see Server.router). Each subject's part stands in its own file, above its handlers.
 var routes = slices.Concat(
-	authRoutes, accountRoutes, paymentRoutes, ruleRoutes, jobRoutes,
+	authRoutes, accountRoutes, linkRoutes, leaveRoutes, paymentRoutes, ruleRoutes, jobRoutes,
 	queueRoutes,
 	sessionRoutes, statusRoutes, historyRoutes, settingsRoutes, userRoutes, importRoutes, cellRoutes, adminJobRoutes, adminQueueRoutes, workerRoutes,
 	tailRoutes, tokenRoutes, keyRoutes, secretRoutes, certificateRoutes, auditRoutes, backupRoutes, sqlRoutes,

@@ -99,17 +99,7 @@ func (s *Server) signIn(c *call, call signingIn) (out client.SignedIn, err error
 	if err != nil {
 		return out, err
 	}
-	if c.replayed { // what was true then: the user may have moved since
-		c.user = signed.User.ID
-		if _, err := c.view(); err != nil {
-			return out, err
-		}
-	}
-	token, err := s.issue(c, signed.User.ID)
-	if err != nil {
-		return out, err
-	}
-	return client.SignedIn{UserID: signed.User.ID, Token: token, Plan: signed.User.Plan, IsNew: signed.IsNew}, nil
+	return s.signedIn(c, signed)
 }
 
 // refresh issues another token; the old one stays good until it expires.

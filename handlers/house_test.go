@@ -24,6 +24,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/account"
 	"github.com/akfldk1028/stoker/internal/objects"
 	"github.com/akfldk1028/stoker/internal/webhook"
 	"github.com/akfldk1028/stoker/node"
@@ -88,6 +89,7 @@ func newCell(t testing.TB, id string, outside *objects.Outside, change ...func(*
 	if cfg.Objects, err = objects.New(h.node, objects.Config{Dir: dir + "/blobs", Outside: outside}); err != nil {
 		t.Fatal(err)
 	}
+	account.Start(h.node, cfg.Objects, slog.New(slog.DiscardHandler))
 	cfg.Webhooks = webhook.Start(h.node, "test", slog.New(slog.DiscardHandler))
 	if h.server, err = Start(cfg); err != nil {
 		t.Fatal(err)

@@ -268,7 +268,7 @@ func (s *Server) listJobs(c *call, in jobsOf) ([]client.JobSummary, error) {
 		return nil, err
 	}
 	out, last, skipped := []client.JobSummary{}, fsm.Mark{}, 0
-	for j := range v.Jobs(c.user, in.before()) {
+	for j := range accountJobs(v, c.account.ID, in.before()) {
 		if len(out) == in.most() || skipped == maxSkipped {
 			c.http.Response.Header.Set(headerCursor, cursorText(last))
 			break
@@ -294,14 +294,14 @@ type jobAt struct {
 
 // anyJob finds a job, whoever's it is.
 func (c *call) anyJob(id jobID) (jobAt, error) {
-	j, err := c.find(string(id), func(string) bool { return true })
+	j, err := c.find(string(id), func(*fsm.View, string) bool { return true })
 	return j, fromArchive(err)
 }
 
 // ownJob finds a job in the state that the client asked for. Somebody
 // else's is not found.
 func (c *call) ownJob(id jobID) (jobAt, error) {
-	j, err := c.find(string(id), func(owner string) bool { return owner == c.user })
+	j, err := c.find(string(id), func(v *fsm.View, owner string) bool { return v.SameAccount(owner, c.user) })
 	return j, c.hushed(err)
 }
 
@@ -318,18 +318,18 @@ func (c *call) hushed(err error) error {
 
 // find looks in the state and then in the archive. Whose an archived job is stands
 // in the state: a stranger's guess opens no file.
-func (c *call) find(id string, mine func(owner string) bool) (jobAt, error) {
+func (c *call) find(id string, mine func(v *fsm.View, owner string) bool) (jobAt, error) {
 	v, err := c.view()
 	if err != nil {
 		return jobAt{}, err
 	}
 	if j, ok := v.Job(id); ok {
-		if !mine(j.User) {
+		if !mine(v, j.User) {
 			return jobAt{}, noJob(id)
 		}
 		return jobAt{Job: j, view: v}, nil
 	}
-	if _, owner, ok := v.Archived(id); !ok || !mine(owner) {
+	if _, owner, ok := v.Archived(id); !ok || !mine(v, owner) {
 		return jobAt{}, noJob(id)
 	}
 	past, _, err := c.s.archive.Job(v, id)

@@ -179,8 +179,9 @@ func (f *feed) next() ([]event, error) {
 func (f *feed) revoked() bool {
 	v := f.s.node.View()
 	defer v.Close()
-	u, ok := v.User(f.user)
-	return ok && u.Revoked
+	u, _ := v.User(f.user)
+	account, _ := v.Account(f.user)
+	return u.Revoked || account.Revoked || account.State() != ""
 }
 
 // run sends events until the job has ended, ctx is done, the client has gone or

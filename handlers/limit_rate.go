@@ -18,7 +18,7 @@ import (
 // the default, a negative number means no limit. This machine's own loopback is
 // never limited, and neither are workers, health checks and objects.
 type Limits struct {
-	SignUps     int // POST /auth/anon by an address in a minute; 60, half of them at once
+	SignUps     int // sign-ins by an address in a minute; 60, half of them at once
 	Address     int // calls of the app by an address in a second; 100, four seconds' worth at once
 	User        int // calls of the app by a user in a second; 50, four seconds' worth at once
 	WrongTokens int // tokens by an address in a minute that open nothing; 60, half of them at once
@@ -59,7 +59,7 @@ func (t *throttle) trusts(a netip.Addr) bool {
 
 // limitAddress refuses an address that asks too much of the app's endpoints.
 func (c *call) limitAddress(line route) error {
-	if line.who != user && line.path != pathSignIn {
+	if line.who != user && !line.signsIn() {
 		return nil
 	}
 	at, counted := c.counted()
@@ -69,7 +69,7 @@ func (c *call) limitAddress(line route) error {
 	if wait := c.s.live.Load().throttle.address.take(at, time.Now()); wait > 0 {
 		return tooMuch(wait, "your address sends too many requests")
 	}
-	if line.path == pathSignIn {
+	if line.signsIn() {
 		if wait := c.s.live.Load().throttle.signUps.take(at, time.Now()); wait > 0 {
 			return tooMuch(wait, "your address signs in too often")
 		}

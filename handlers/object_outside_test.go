@@ -61,7 +61,18 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !mine:
 		w.WriteHeader(http.StatusNotFound)
 		fmt.Fprint(w, "<Error><Code>NoSuchBucket</Code></Error>")
+	case r.URL.Query().Has("list-type"):
+		fmt.Fprint(w, "<ListBucketResult>")
+		for key := range b.objects {
+			if strings.HasPrefix(key, r.URL.Query().Get("prefix")) {
+				fmt.Fprintf(w, "<Contents><Key>%s</Key></Contents>", key)
+			}
+		}
+		fmt.Fprint(w, "</ListBucketResult>")
 	case key == "" || key == "/":
+	case r.Method == http.MethodDelete:
+		delete(b.objects, key[1:])
+		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPut:
 		b.objects[key[1:]] = body
 	case b.objects[key[1:]] == nil:

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -191,8 +190,7 @@ func missesPicture(user, key string) string {
 	if why := missesKey(key); why != "" {
 		return why
 	}
-	part := strings.Split(key, "/")
-	if len(part) >= 4 && slices.Contains([]string{"inputs", "outputs", "previews"}, part[0]) && part[1] != user {
+	if owner := fsm.PictureOwner(key); owner != "" && owner != user {
 		return "is a picture of another user"
 	}
 	return ""

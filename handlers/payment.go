@@ -2,9 +2,11 @@ package handlers
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"iter"
 	"net/url"
 	"strings"
 	"time"
@@ -208,7 +210,13 @@ func (s *Server) adminPayments(c *call, in paymentsOf) (out paged[client.Payment
 		}
 		from = &p
 	}
-	for p := range v.Payments(in.User, bool(in.Open), from) {
+	rows := v.Payments("", bool(in.Open), from)
+	if in.User != "" && !in.Open {
+		rows = withAliases(v, in.User, func(user string) iter.Seq[fsm.Payment] { return v.Payments(user, false, from) }, func(a, b fsm.Payment) bool {
+			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.ID, b.ID)) > 0
+		})
+	}
+	for p := range rows {
 		if n := len(out.List.Payments); n == in.Limit.most() {
 			last := out.List.Payments[n-1].Provider + " " + out.List.Payments[n-1].ID
 			out.Next = &last

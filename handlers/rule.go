@@ -122,7 +122,7 @@ func (s *Server) showRule(c *call, in at[ruleID]) (out client.RuleAnswer, err er
 	if err != nil {
 		return out, err
 	}
-	r, ok := v.Rule(c.user, string(in.ID))
+	r, ok := v.Rule(c.account.ID, string(in.ID))
 	if !ok {
 		return out, noRule(string(in.ID))
 	}
@@ -135,7 +135,7 @@ func (s *Server) listRules(c *call, _ nothing) (out client.RuleList, err error) 
 	if err != nil {
 		return out, err
 	}
-	for _, r := range v.Rules(c.user) {
+	for _, r := range v.Rules(c.account.ID) {
 		out.Rules = append(out.Rules, ruleOf(r))
 	}
 	return out, nil

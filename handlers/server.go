@@ -22,6 +22,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/archive"
 	"github.com/akfldk1028/stoker/internal/history"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/oidc"
 	"github.com/akfldk1028/stoker/internal/payment"
 	"github.com/akfldk1028/stoker/internal/query"
 	"github.com/akfldk1028/stoker/internal/webhook"
@@ -98,6 +99,7 @@ type Server struct {
 	node      *node.Node
 	log       *slog.Logger
 	jwt       *tokens
+	oidc      *oidc.Verifier
 	signing   *signing
 	doors     *doors
 	live      atomic.Pointer[live]
@@ -155,6 +157,7 @@ func Start(cfg Config) (*Server, error) {
 		served:  make(chan error, 1),
 	}
 	s.work, s.endWork = context.WithCancel(context.Background())
+	s.oidc = oidc.NewVerifier(s.work, cfg.Log)
 	s.parked, s.endParked = context.WithCancel(s.work)
 	s.polls.begin(s.parked)
 	s.refreshLive()

@@ -8,12 +8,13 @@ import { Job, Jobs } from '/admin/jobs.js';
 import { Queue } from '/admin/queue.js';
 import { Workers } from '/admin/workers.js';
 import { User, Users } from '/admin/users.js';
+import { Payments } from '/admin/payments.js';
 import { Config } from '/admin/config.js';
 import { Webhooks } from '/admin/webhooks.js';
 import { Audit } from '/admin/audit.js';
 import { Tail } from '/admin/tail.js';
 
-const pages = { overview: Overview, jobs: Jobs, queue: Queue, workers: Workers, users: Users, config: Config, webhooks: Webhooks, audit: Audit, tail: Tail };
+const pages = { overview: Overview, jobs: Jobs, queue: Queue, workers: Workers, users: Users, payments: Payments, config: Config, webhooks: Webhooks, audit: Audit, tail: Tail };
 
 // where reads the address: #/jobs/j_1 is the page of one job.
 function where() {
@@ -22,7 +23,7 @@ function where() {
 }
 
 // Keys that do something when no field has the focus: / searches, g and a letter goes to a page, ? lists them.
-const letters = { o: 'overview', j: 'jobs', q: 'queue', w: 'workers', u: 'users', c: 'config', h: 'webhooks', a: 'audit', l: 'tail' };
+const letters = { o: 'overview', j: 'jobs', q: 'queue', w: 'workers', u: 'users', p: 'payments', c: 'config', h: 'webhooks', a: 'audit', l: 'tail' };
 
 function useKeys(help, seeks) {
   useEffect(() => {

@@ -352,6 +352,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	b.sees("presets.seller.price: 1 → 3")
 
 	b.seesWebhooks(c, u)
+	b.booksPayment(c, u)
 	b.visits("tail")
 	b.sees("connected")
 	again := u.drawn(t, "interior", 1)
@@ -360,7 +361,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	b.do("charts", chromedp.Poll[chromedp.Void](`[...document.querySelectorAll('.chart [role=img]')].filter(c => /requests [0-9.]+|ready [0-9]/.test(c.getAttribute('aria-label'))).length === 2`))
 	b.picture("overview")
 
-	all := []string{"overview", "jobs", "jobs/" + job, "queue", "workers", "users", "users/" + u.id, "config", "webhooks", "audit", "tail"}
+	all := []string{"overview", "jobs", "jobs/" + job, "queue", "workers", "users", "users/" + u.id, "payments", "config", "webhooks", "audit", "tail"}
 	for _, look := range []struct {
 		name  string
 		how   chromedp.Action[chromedp.Void]

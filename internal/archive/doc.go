@@ -45,7 +45,8 @@
 //   - What leaves the state is in a synced, recorded segment, byte for byte.
 //   - A job, and a booking, is in the state or in the archive, never in neither; the
 //     row that says where wins over whatever else a file has of it.
-//   - A segment that something has moved into is never replaced or deleted. One that
+//   - A segment that something has moved into is never deleted, and replaced only by a
+//     copy without the records that no row leads to, such as a deleted user's. One that
 //     nothing has moved into is deleted by the next leader that meets it.
 //   - Archiving waits for disks, never the other way round: a full disk, a store that
 //     is not there, a leader that is lost leave every job where it is.

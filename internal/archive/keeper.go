@@ -21,7 +21,7 @@ type Keeper struct {
 
 	wrote func() // between a segment and the first entry that moves jobs into it; tests only
 
-	deployed chan struct{} // rings when other settings are in force: how long nothing needs to be looked at was found out under the old ones
+	deployed chan struct{} // rings when other settings are in force, or a user is erased: how long nothing needs to be looked at was found out before
 
 	under uint64   // the settings that floor was found under
 	floor fsm.Mark // up to it there is no job that will ever leave
@@ -62,7 +62,7 @@ func (k *Keeper) Start() {
 	watch(k.Node)
 	k.deployed = make(chan struct{}, 1)
 	k.Node.Subscribe(func(c fsm.Changes) {
-		if c.Settings || c.Restored {
+		if c.Settings || c.Restored || c.Accounts {
 			select {
 			case k.deployed <- struct{}{}:
 			default:
@@ -92,7 +92,7 @@ func (k *Keeper) Start() {
 // bookings behind it. wait is how long nothing needs to be looked at.
 func (k *Keeper) round(ctx context.Context) (wait time.Duration, err error) {
 	wait = lookEvery
-	for _, move := range []func(context.Context) (time.Duration, error){k.moveJobs, k.moveBookings} {
+	for _, move := range []func(context.Context) (time.Duration, error){k.moveJobs, k.moveBookings, k.compact} {
 		again, err := move(ctx)
 		if wait = min(wait, again); err != nil {
 			return wait, err

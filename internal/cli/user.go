@@ -18,6 +18,11 @@ type userCommand struct {
 	Plan    userPlan    `cmd:"" help:"Move a user to another plan."`
 	Revoke  userRevoke  `cmd:"" help:"Sign a user out for good: its tokens open nothing, its streams end. Its jobs go on."`
 	Restore userRestore `cmd:"" help:"Let a revoked user in again."`
+	Link    userLink    `cmd:"" help:"Let a person at an OpenID provider sign in as a user."`
+	Unlink  userUnlink  `cmd:"" help:"Remove an OpenID provider from a user."`
+	Merge   userMerge   `cmd:"" help:"Make a user an alias of another, which gets all that it has."`
+	Export  userExport  `cmd:"" help:"Save all that is kept of a user, pictures included, as a ZIP file."`
+	Delete  userDelete  `cmd:"" help:"Delete a user's account, after the waiting time or at once."`
 	Move    userMove    `cmd:"" help:"Move a user to another cell, with its credits, ledger, rules, jobs and pictures."`
 	List    userList    `cmd:"" help:"List users, by id."`
 	Ledger  userLedger  `cmd:"" help:"Show what was ever booked on a user's ledger, newest first."`
@@ -137,6 +142,7 @@ func userID(id string) error {
 type userList struct {
 	operatorFlags
 	Plan       string `help:"Only those on this plan."`
+	Search     string `metavar:"TEXT" help:"Only those with this in their id or, if it has an @, in an e-mail address."`
 	MinCredits int64  `metavar:"N" help:"Only those with N credits or more."`
 	Limit      int    `default:"100" help:"How many at most; 0: all (${default})."`
 	JSON       bool   `name:"json" help:"Print JSON, a user a line."`
@@ -166,7 +172,7 @@ func (*userLedger) Help() string {
 func (c *userList) Run(s *shell) error {
 	var all []client.UserLine
 	cut, err := gather(s, c.operatorFlags, c.Limit, func(ctx context.Context, o *client.Operator, cursor string) (int, string, error) {
-		page, err := o.Users(ctx, client.UserQuery{Plan: c.Plan, MinCredits: c.MinCredits, Cursor: cursor})
+		page, err := o.Users(ctx, client.UserQuery{Plan: c.Plan, Search: c.Search, MinCredits: c.MinCredits, Cursor: cursor})
 		all = append(all, page.Users...)
 		return len(all), page.Next, advise(err, nil)
 	})

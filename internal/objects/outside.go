@@ -1,10 +1,12 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -191,6 +193,33 @@ func (o *Outside) Has(ctx context.Context, keys []string) (map[string]bool, erro
 		out[key] = there[i]
 	}
 	return out, nil
+}
+
+// List returns the keys that begin with a prefix.
+func (o *Outside) List(ctx context.Context, prefix string) (keys []string, err error) {
+	for one := range o.core.Client.ListObjects(ctx, o.bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		keys, err = append(keys, one.Key), cmp.Or(err, one.Err)
+	}
+	return keys, o.asked(cmp.Or(err, ctx.Err()))
+}
+
+// Open reads an object; the error is fs.ErrNotExist if there is none.
+func (o *Outside) Open(ctx context.Context, key string) (io.ReadCloser, error) {
+	body, _, _, err := o.core.GetObject(ctx, o.bucket, key, minio.GetObjectOptions{})
+	if absent(err) {
+		return nil, fs.ErrNotExist
+	}
+	return body, o.asked(err)
+}
+
+// Remove deletes objects.
+func (o *Outside) Remove(ctx context.Context, keys []string) error {
+	all, ctx := errgroup.WithContext(ctx)
+	all.SetLimit(outsideLooks)
+	for _, key := range keys {
+		all.Go(func() error { return o.core.RemoveObject(ctx, o.bucket, key, minio.RemoveObjectOptions{}) })
+	}
+	return o.asked(all.Wait())
 }
 
 // asked says a failure to ask in the words of the API.

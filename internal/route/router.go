@@ -69,6 +69,8 @@ func routed(path string) bool {
 	switch first {
 	case "auth", "me", "presets", "rules":
 		return true
+	case "payments":
+		return rest == "checkout"
 	case "jobs":
 		return !strings.HasSuffix(rest, "/callback")
 	}
@@ -128,6 +130,8 @@ func (r *Router) send(t *trip, req *http.Request) (code, message string) {
 	switch {
 	case asksRouter(req) || req.URL.Path == pathSignIn && req.Method == http.MethodPost:
 		return "", ""
+	case req.URL.Path == pathSignInWith && req.Method == http.MethodPost && req.Header.Get("Authorization") == "":
+		return "", ""
 	case !routed(req.URL.Path):
 		return codeNotFound, "this is a router in front of several clusters, for the app's paths alone; objects, workers and operators speak to their cluster itself"
 	case req.Method == http.MethodOptions: // what a browser asks first has no token, and is the same everywhere
@@ -157,18 +161,27 @@ const maxToken = 4096
 
 // issuer reads who has signed a token, or says so. It is not verified: the cell does that.
 func issuer(token string) (cluster string, ok bool) {
+	c, ok := claimsOf(token)
+	return c.Issuer, ok && len(token) <= maxToken
+}
+
+type claims struct {
+	Issuer  string `json:"iss"`
+	Subject string `json:"sub"`
+}
+
+func claimsOf(token string) (c claims, ok bool) {
 	parts := strings.Split(token, ".")
-	if len(token) > maxToken || len(parts) != 3 {
-		return "", false
-	}
-	var claims struct {
-		Issuer string `json:"iss"`
+	if len(parts) != 3 {
+		return c, false
 	}
 	text, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil || json.Unmarshal(text, &claims) != nil {
-		return "", false
-	}
-	return claims.Issuer, true
+	ok = err == nil && json.Unmarshal(text, &c) == nil
+	return c, ok
+}
+
+func signsIn(req *http.Request) bool {
+	return req.Method == http.MethodPost && (req.URL.Path == pathSignIn || req.URL.Path == pathSignInWith)
 }
 
 // rewrite makes the request that a cell is sent.
@@ -180,7 +193,7 @@ func (r *Router) rewrite(p *httputil.ProxyRequest) {
 	t := note(p.In)
 	p.Out.Header.Set(headerRequestID, t.id)
 	p.Out.Header.Del(headerKnown)
-	if p.In.URL.Path == pathSignIn { // it may go to any cell
+	if signsIn(p.In) { // it may go to any cell
 		p.Out.Header.Del(headerIndex)
 	} else if token := p.Out.Header.Get(headerIndex); token != "" {
 		cluster, index, _ := strings.Cut(token, ".")
@@ -198,7 +211,7 @@ func hostOf(addr string) (netip.Addr, uint16, error) {
 
 // RoundTrip implements http.RoundTripper, for the proxy.
 func (r *Router) RoundTrip(req *http.Request) (*http.Response, error) {
-	if req.URL.Path == pathSignIn && req.Method == http.MethodPost {
+	if signsIn(req) {
 		return r.signIn(req)
 	}
 	if req.Method == http.MethodOptions {
@@ -293,6 +306,8 @@ func (r *Router) signIn(req *http.Request) (*http.Response, error) {
 		return nil, refusal{codeInvalid, "body: it could not be read to its end"}
 	case len(body) > maxSignIn:
 		return nil, refusal{codeTooLarge, fmt.Sprintf("a sign-in has at most %d bytes", maxSignIn)}
+	case req.URL.Path == pathSignInWith:
+		return r.signInWith(req, body)
 	}
 	var in struct {
 		Device string `json:"device_hash"`

@@ -47,7 +47,7 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	if r.URL.Path == pathSignIn {
+	if signsIn(r) {
 		f.signIn(w, r)
 		return
 	}
@@ -75,8 +75,10 @@ func (f *fake) signIn(w http.ResponseWriter, r *http.Request) {
 	}
 	var in struct {
 		Device string `json:"device_hash"`
+		Person string `json:"id_token"`
 	}
 	_ = json.NewDecoder(r.Body).Decode(&in)
+	in.Device += in.Person
 	user, known := f.devices[in.Device]
 	switch {
 	case !known && r.Header.Get(headerKnown) == "only":

@@ -18,6 +18,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers"
+	"github.com/akfldk1028/stoker/internal/account"
 	"github.com/akfldk1028/stoker/internal/archive"
 	"github.com/akfldk1028/stoker/internal/config"
 	"github.com/akfldk1028/stoker/internal/history"
@@ -95,6 +96,7 @@ func serve(ctx context.Context, c config.Config) error {
 	}
 	backups.Node, backups.Objects, backups.Now = n, blobs, n.Now
 	backups.Start()
+	account.Start(n, blobs, log)
 	(&archive.Keeper{Node: n, Objects: blobs, Log: log, Now: n.Now}).Start()
 	log.Info("serving", "id", c.ID, "http", public.Addr().String(), "cluster", cluster.Addr().String(), "version", version())
 

@@ -22,6 +22,25 @@ func User(w io.Writer, a client.Account) {
 	if a.Revoked {
 		fmt.Fprintln(w, "This user is revoked: its tokens are refused.")
 	}
+	for _, l := range a.Links {
+		Say(w, "Signs in with %s as %s.", Plain(l.Provider), Plain(strings.TrimSpace(l.Subject+" "+l.Email)))
+	}
+	if a.AliasOf != "" {
+		Say(w, "This user was merged into %s, which has its credits.", a.AliasOf)
+	}
+	if len(a.Aliases) > 0 {
+		Say(w, "Merged into this user: %s.", strings.Join(a.Aliases, ", "))
+	}
+	if d := a.Deletion; d != nil && d.At != nil {
+		switch at := d.At.UTC().Format(time.DateTime); d.State {
+		case "waiting":
+			Say(w, "The account will be deleted at %s. A sign-in keeps it, and so does `stoker user delete %s --undo`.", at, a.UserID)
+		case "erasing":
+			Say(w, "The account was deleted at %s. Its jobs and pictures are being erased; the leader's log says if that fails.", at)
+		default:
+			Say(w, "The account was deleted at %s. Only its ledger is left.", at)
+		}
+	}
 	if a.Away != "" && a.Move != nil {
 		fmt.Fprintln(w, away(a.Away, *a.Move))
 	}
@@ -52,6 +71,9 @@ func Ledger(w io.Writer, page client.BillingPage) {
 	}
 	t := Table(w, "booked", "type", "amount", "balance", "for")
 	for _, e := range page.Events {
+		if e.Alias != "" {
+			e.Ref = strings.TrimSpace(e.Ref + " (as " + e.Alias + ")")
+		}
 		t.AppendRow(table.Row{e.CreatedAt.UTC().Format(time.DateTime), Plain(e.Type), fmt.Sprintf("%+d", e.Amount), e.Balance, Plain(e.Ref)})
 	}
 	t.SetColumnConfigs([]table.ColumnConfig{{Number: 3, Align: text.AlignRight}})
@@ -69,7 +91,7 @@ func Users(w io.Writer, users []client.UserLine, more bool) {
 	}
 	t := Table(w, "user", "plan", "credits", "open jobs", Spare("rules"), Spare("since"), "")
 	for _, u := range users {
-		revoked := u.Away
+		revoked := u.Away + u.State
 		if u.Revoked {
 			revoked = strings.TrimSpace(revoked + " revoked")
 		}

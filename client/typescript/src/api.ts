@@ -44,6 +44,49 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/auth/oidc": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sign in with Apple, Google or another OpenID provider
+         * @description Without Authorization it finds the person's account, or makes one. With a user's token it links the provider to that user; if the person has an account, the user is merged into it. A user that is linked already is never merged (ACCOUNT_CONFLICT).
+         */
+        post: {
+            parameters: {
+                query?: never;
+                header?: never;
+                path?: never;
+                cookie?: never;
+            };
+            requestBody: {
+                content: {
+                    "application/json": components["schemas"]["IDToken"];
+                };
+            };
+            responses: {
+                /** @description data of the envelope */
+                200: {
+                    headers: {
+                        [name: string]: unknown;
+                    };
+                    content: {
+                        "application/json": components["schemas"]["SignedIn"];
+                    };
+                };
+            };
+        };
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/auth/refresh": {
         parameters: {
             query?: never;
@@ -421,7 +464,30 @@ export interface paths {
         };
         put?: never;
         post?: never;
-        delete?: never;
+        /**
+         * Delete the caller's account, after a waiting time
+         * @description Its tokens are refused from now on (ACCOUNT_DELETED). Any sign-in during the waiting time keeps the account, also one by its device_hash.
+         */
+        delete: {
+            parameters: {
+                query?: never;
+                header?: never;
+                path?: never;
+                cookie?: never;
+            };
+            requestBody?: never;
+            responses: {
+                /** @description data of the envelope */
+                200: {
+                    headers: {
+                        [name: string]: unknown;
+                    };
+                    content: {
+                        "application/json": components["schemas"]["Deletion"];
+                    };
+                };
+            };
+        };
         options?: never;
         head?: never;
         patch?: never;
@@ -466,6 +532,126 @@ export interface paths {
         put?: never;
         post?: never;
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/me/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * A URL of the caller's ZIP file
+         * @description For a browser or a download manager: the URL needs no header, and serves ranges. It waits some seconds for the file.
+         */
+        post: {
+            parameters: {
+                query?: never;
+                header?: never;
+                path?: never;
+                cookie?: never;
+            };
+            requestBody?: {
+                content: {
+                    "application/json": components["schemas"]["ExportRequest"];
+                };
+            };
+            responses: {
+                /** @description data of the envelope */
+                200: {
+                    headers: {
+                        [name: string]: unknown;
+                    };
+                    content: {
+                        "application/json": components["schemas"]["AccountExport"];
+                    };
+                };
+            };
+        };
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/me/links": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The providers that sign in to the caller's account */
+        get: {
+            parameters: {
+                query?: never;
+                header?: never;
+                path?: never;
+                cookie?: never;
+            };
+            requestBody?: never;
+            responses: {
+                /** @description data of the envelope */
+                200: {
+                    headers: {
+                        [name: string]: unknown;
+                    };
+                    content: {
+                        "application/json": components["schemas"]["Links"];
+                    };
+                };
+            };
+        };
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/me/links/{provider}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Remove a provider from the caller's account
+         * @description The last provider of a user without a device stays (ACCOUNT_CONFLICT).
+         */
+        delete: {
+            parameters: {
+                query?: never;
+                header?: never;
+                path: {
+                    provider: string;
+                };
+                cookie?: never;
+            };
+            requestBody?: never;
+            responses: {
+                /** @description data of the envelope */
+                200: {
+                    headers: {
+                        [name: string]: unknown;
+                    };
+                    content: {
+                        "application/json": components["schemas"]["Links"];
+                    };
+                };
+            };
+        };
         options?: never;
         head?: never;
         patch?: never;
@@ -754,6 +940,18 @@ export interface components {
             rule_slots: number;
             user_id: string;
         };
+        AccountExport: {
+            /** Format: int64 */
+            bytes: number;
+            /** Format: date-time */
+            expires_at: string;
+            /** @description false: it is being made; ask again */
+            ready: boolean;
+            /** Format: date-time */
+            requested_at: string;
+            /** @description presigned for an hour, once it is ready */
+            url: string;
+        };
         CanceledAnswer: {
             canceled: boolean;
         };
@@ -776,6 +974,15 @@ export interface components {
         Deleted: {
             deleted: boolean;
             id: string;
+        };
+        Deletion: {
+            /**
+             * Format: date-time
+             * @description when the waiting time ends, or has ended
+             */
+            at?: string;
+            /** @description none; waiting; erasing: it is closed, and its jobs and pictures are being removed; done */
+            state: string;
         };
         Download: {
             idx: number;
@@ -800,7 +1007,7 @@ export interface components {
             version?: number;
         };
         /** @enum {string} */
-        ErrorCode: "AUTH_EXPIRED_TOKEN" | "AUTH_INVALID_TOKEN" | "AUTH_REQUIRED" | "BODY_TOO_LARGE" | "CALLBACK_UNAUTHORIZED" | "CONCURRENCY_LIMIT" | "DIVERGED" | "FEATURE_LEVEL" | "FORBIDDEN" | "IDEMPOTENCY_MISMATCH" | "INSUFFICIENT_CREDITS" | "INTERNAL_ERROR" | "INVALID_ITEM_COUNT" | "INVALID_PRESET" | "ITEM_LIMIT" | "JOB_INVALID_TRANSITION" | "JOB_NOT_FOUND" | "JOIN_REFUSED" | "LAST_COPY" | "LEASE_LOST" | "MEMBER_EXISTS" | "MEMBER_REMOVED" | "METHOD_NOT_ALLOWED" | "MOVE_CONFLICT" | "NOT_FOUND" | "OUTCOME_UNKNOWN" | "PLAN_IN_USE" | "POSITION_GONE" | "QUEUE_FULL" | "QUORUM_AT_RISK" | "RATE_LIMITED" | "RULE_NOT_FOUND" | "RULE_SLOT_LIMIT" | "SETTINGS_MOVED" | "SQL_ERROR" | "SQL_LIMIT" | "SQL_READ_ONLY" | "STORAGE_FULL" | "UNAVAILABLE" | "UNSUPPORTED_MEDIA_TYPE" | "UPLOAD_INCOMPLETE" | "USER_MOVED" | "VALIDATION_FAILED";
+        ErrorCode: "ACCOUNT_CONFLICT" | "ACCOUNT_DELETED" | "AUTH_EXPIRED_TOKEN" | "AUTH_INVALID_TOKEN" | "AUTH_REQUIRED" | "BODY_TOO_LARGE" | "CALLBACK_UNAUTHORIZED" | "CONCURRENCY_LIMIT" | "DIVERGED" | "FEATURE_LEVEL" | "FORBIDDEN" | "IDEMPOTENCY_MISMATCH" | "ID_TOKEN_INVALID" | "INSUFFICIENT_CREDITS" | "INTERNAL_ERROR" | "INVALID_ITEM_COUNT" | "INVALID_PRESET" | "ITEM_LIMIT" | "JOB_INVALID_TRANSITION" | "JOB_NOT_FOUND" | "JOIN_REFUSED" | "LAST_COPY" | "LEASE_LOST" | "MEMBER_EXISTS" | "MEMBER_REMOVED" | "METHOD_NOT_ALLOWED" | "MOVE_CONFLICT" | "NOT_FOUND" | "OUTCOME_UNKNOWN" | "PLAN_IN_USE" | "POSITION_GONE" | "QUEUE_FULL" | "QUORUM_AT_RISK" | "RATE_LIMITED" | "RULE_NOT_FOUND" | "RULE_SLOT_LIMIT" | "SETTINGS_MOVED" | "SQL_ERROR" | "SQL_LIMIT" | "SQL_READ_ONLY" | "STORAGE_FULL" | "UNAVAILABLE" | "UNSUPPORTED_MEDIA_TYPE" | "UPLOAD_INCOMPLETE" | "USER_MOVED" | "VALIDATION_FAILED";
         Execution: {
             concepts?: {
                 [key: string]: components["schemas"]["Concept"];
@@ -811,6 +1018,10 @@ export interface components {
             /** @description wins over concepts and protect */
             rule_id?: string;
         };
+        ExportRequest: {
+            /** @description replace a file that is ready; a user may do so once an hour */
+            fresh?: boolean;
+        };
         Field: {
             field: string;
             reason: string;
@@ -818,6 +1029,11 @@ export interface components {
         };
         History: {
             events: components["schemas"]["Transition"][];
+        };
+        IDToken: {
+            id_token: string;
+            /** @description that the provider was asked with, or whose SHA-256 it was asked with */
+            nonce?: string;
         };
         Item: {
             /** @description why it failed, in the worker's words */
@@ -898,6 +1114,8 @@ export interface components {
         /** @enum {string} */
         JobStatus: "created" | "uploaded" | "queued" | "running" | "done" | "failed" | "canceled";
         LedgerEvent: {
+            /** @description the merged user whose row and balance this is; empty: the account's own */
+            alias?: string;
             /** Format: int64 */
             amount: number;
             /** Format: int64 */
@@ -917,6 +1135,17 @@ export interface components {
             max_concurrency: number;
             max_items: number;
             max_rule_slots: number;
+        };
+        Link: {
+            /** @description empty: the provider has verified none */
+            email: string;
+            /** Format: date-time */
+            linked_at: string;
+            provider: string;
+            subject: string;
+        };
+        Links: {
+            links: components["schemas"]["Link"][];
         };
         NewRule: {
             concepts: {
@@ -1005,7 +1234,11 @@ export interface components {
         };
         SignedIn: {
             is_new: boolean;
+            /** @description the user that asked has become an alias of this one */
+            merged?: boolean;
             plan: string;
+            /** @description the account was about to be deleted, and is kept */
+            restored?: boolean;
             token: string;
             user_id: string;
         };
@@ -1068,18 +1301,22 @@ export interface components {
     pathItems: never;
 }
 export type Account = components['schemas']['Account'];
+export type AccountExport = components['schemas']['AccountExport'];
 export type CanceledAnswer = components['schemas']['CanceledAnswer'];
 export type Checkout = components['schemas']['Checkout'];
 export type CheckoutRequest = components['schemas']['CheckoutRequest'];
 export type Concept = components['schemas']['Concept'];
 export type Confirmed = components['schemas']['Confirmed'];
 export type Deleted = components['schemas']['Deleted'];
+export type Deletion = components['schemas']['Deletion'];
 export type Download = components['schemas']['Download'];
 export type Error = components['schemas']['Error'];
 export type ErrorCode = components['schemas']['ErrorCode'];
 export type Execution = components['schemas']['Execution'];
+export type ExportRequest = components['schemas']['ExportRequest'];
 export type Field = components['schemas']['Field'];
 export type History = components['schemas']['History'];
+export type IdToken = components['schemas']['IDToken'];
 export type Item = components['schemas']['Item'];
 export type ItemEvent = components['schemas']['ItemEvent'];
 export type ItemStatus = components['schemas']['ItemStatus'];
@@ -1092,6 +1329,8 @@ export type JobStatus = components['schemas']['JobStatus'];
 export type LedgerEvent = components['schemas']['LedgerEvent'];
 export type LedgerPage = components['schemas']['LedgerPage'];
 export type Limits = components['schemas']['Limits'];
+export type Link = components['schemas']['Link'];
+export type Links = components['schemas']['Links'];
 export type NewRule = components['schemas']['NewRule'];
 export type OutputTemplate = components['schemas']['OutputTemplate'];
 export type Percent = components['schemas']['Percent'];

@@ -86,6 +86,30 @@ export class Stoker {
   }
 
   /**
+   * Signs in with the ID token of Apple, Google or another OpenID provider. After `signIn` the device's user keeps everything: the provider is linked
+   * to it, or it is merged into the account that the person has.
+   */
+  async signInWith(idToken: string, nonce?: string): Promise<SignedIn> {
+    const user = await this.call('post', '/auth/oidc', { body: { id_token: idToken, ...(nonce && { nonce }) } })
+    this.token = user.token
+    return user
+  }
+
+  /** Has the account deleted after its waiting time. Throw the device's secret away: a sign-in with it keeps the account. */
+  async deleteAccount(): Promise<void> {
+    await this.call('delete', '/me')
+    this.token = this.device = undefined
+  }
+
+  /** Waits for a ZIP file of all that is kept of the user, and returns a URL of it that is good for an hour. */
+  async exportAccount(signal?: AbortSignal): Promise<string> {
+    for (let fresh = true; ; fresh = false) {
+      const { ready, url } = await this.call('post', '/me/export', { body: { fresh }, signal }) // a node waits before it says no
+      if (ready) return url
+    }
+  }
+
+  /**
    * Opens a job, sends its photos and queues it; returns its id. What would be refused is refused before a photo is sent. If a photo cannot be used
    * (`UPLOAD_INCOMPLETE`), or `signal` aborts, the job is canceled, and its credits are back.
    */

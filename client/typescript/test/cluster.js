@@ -1,5 +1,5 @@
 // Three nodes and a worker, as `stoker dev` runs them, for tests of clients.
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer, request } from 'node:http'
@@ -27,6 +27,9 @@ export async function cluster() {
   worker.stdout.resume()
   return {
     nodes: [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`),
+    folder,
+    adminToken: readFileSync(join(folder, '.stoker/operator.toml'), 'utf8').match(/admin_token = ['"](.*)['"]/)[1],
+    command: (args, input = '') => execFileSync(binary, args, { cwd: folder, input }),
     async stop() {
       for (const child of running.reverse()) {
         child.kill('SIGTERM')

@@ -49,7 +49,20 @@ func Write(s client.Settings) string {
 	}
 	w.webhooks(s.Webhooks)
 	w.payments(s.Payments)
+	w.accounts(s)
 	return w.String()
+}
+
+func (w *writer) accounts(s client.Settings) {
+	for _, p := range tables(w, "sign_in", "OpenID providers that users sign in with; docs/accounts.md.", s.SignIn) {
+		w.key("issuer", quote(p.Issuer), "")
+		w.key("client_ids", list(p.ClientIDs), "of the app at the provider")
+		w.key("hashed_nonce", fmt.Sprint(p.HashedNonce), "an ID token counts only with the nonce whose SHA-256 it holds")
+	}
+	if s.Accounts != nil {
+		w.table("accounts", "")
+		w.key("delete_after", quote(s.Accounts.DeleteAfter), "how long a sign-in can keep a deleted account")
+	}
 }
 
 func (w *writer) payments(p *client.PaymentSettings) {

@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// ProviderSettings name an OpenID provider that users sign in with.
+type ProviderSettings struct {
+	Issuer      string   `toml:"issuer" json:"issuer,omitempty"`             // apple and google need none
+	ClientIDs   []string `toml:"client_ids" json:"client_ids"`               // of the app, as in an ID token's aud
+	HashedNonce bool     `toml:"hashed_nonce" json:"hashed_nonce,omitempty"` // an ID token counts only with the nonce whose SHA-256 it holds
+}
+
+// AccountSettings say how accounts are deleted.
+type AccountSettings struct {
+	DeleteAfter string `toml:"delete_after" json:"delete_after,omitempty"` // the waiting time; 14d
+}
+
+// IDToken is what an OpenID provider has given to the app.
+type IDToken struct {
+	IDToken string `json:"id_token" limit:"required,min=1,max=16384"`
+	Nonce   string `json:"nonce,omitempty" limit:"max=1024"` // that the provider was asked with, or whose SHA-256 it was asked with
+}
+
+// Link is a person at a provider who signs in to an account.
+type Link struct {
+	Provider string    `json:"provider"`
+	Subject  string    `json:"subject"`
+	Email    string    `json:"email"` // empty: the provider has verified none
+	LinkedAt time.Time `json:"linked_at"`
+}
+
+// Links are those of an account.
+type Links struct {
+	Links []Link `json:"links"`
+}
+
+// NewLink names a person at a provider.
+type NewLink struct {
+	Provider string `json:"provider" limit:"required,min=1,max=64"`
+	Subject  string `json:"subject" limit:"required,min=1,max=255"` // sub of the person's ID tokens
+}
+
+// UserMerge names the account that a user is merged into.
+type UserMerge struct {
+	Into string `json:"into" limit:"required,min=1,max=64"`
+}
+
+// DeletionRequest is an operator's word on the deletion of an account.
+type DeletionRequest struct {
+	Now  bool `json:"now"`  // without a waiting time
+	Undo bool `json:"undo"` // keep the account instead
+}
+
+// Deletion says how far the deletion of an account is.
+type Deletion struct {
+	State string     `json:"state"`        // none; waiting; erasing: it is closed, and its jobs and pictures are being removed; done
+	At    *time.Time `json:"at,omitempty"` // when the waiting time ends, or has ended
+}
+
+// ExportRequest asks for a file of all that is kept of an account.
+type ExportRequest struct {
+	Fresh bool `json:"fresh"` // replace a file that is ready; a user may do so once an hour
+}
+
+// AccountExport is a ZIP file of all that is kept of an account.
+type AccountExport struct {
+	Ready       bool      `json:"ready"` // false: it is being made; ask again
+	URL         string    `json:"url"`   // presigned for an hour, once it is ready
+	Bytes       int64     `json:"bytes"`
+	RequestedAt time.Time `json:"requested_at"`
+	ExpiresAt   time.Time `json:"expires_at"`
+}
+
+// SignInWith signs in with an OpenID provider and holds the token. A user who is signed in already keeps everything: the provider is
+// linked to it, or it is merged into the account that the person has.
+func (a *App) SignInWith(ctx context.Context, t IDToken) (in SignedIn, err error) {
+	if err = a.write(ctx, http.MethodPost, "/auth/oidc", t, &in); err == nil {
+		a.hold(in.Token)
+	}
+	return in, err
+}
+
+// Links lists the providers that sign in to the account.
+func (a *App) Links(ctx context.Context) ([]Link, error) {
+	var out Links
+	_, err := a.read(ctx, "/me/links", nil, &out)
+	return out.Links, err
+}
+
+// Unlink removes a provider from the account.
+func (a *App) Unlink(ctx context.Context, provider string) error {
+	return a.write(ctx, http.MethodDelete, "/me/links/"+url.PathEscape(provider), nil, nil)
+}
+
+// Delete has the account deleted after a waiting time. Any sign-in before its end keeps the account.
+func (a *App) Delete(ctx context.Context) (d Deletion, err error) {
+	err = a.write(ctx, http.MethodDelete, "/me", nil, &d)
+	return d, err
+}
+
+// Export waits for the account's ZIP file and opens it.
+func (a *App) Export(ctx context.Context) (io.ReadCloser, error) {
+	return a.client.export(ctx, "/me/export", a.Token())
+}
+
+// ExportUser has a new ZIP file of an account made, waits for it and opens it.
+func (o *Operator) ExportUser(ctx context.Context, user string) (io.ReadCloser, error) {
+	if err := o.call(ctx, http.MethodPost, userPath(user)+"/export", ExportRequest{Fresh: true}, nil); err != nil {
+		return nil, err
+	}
+	return o.client.export(ctx, userPath(user)+"/export", o.client.cluster.AdminToken)
+}
+
+// export needs no pause: a node waits for the file before it answers that it is not ready.
+func (c *Client) export(ctx context.Context, path, token string) (io.ReadCloser, error) {
+	for {
+		body, header, err := c.stream(ctx, request{method: http.MethodGet, path: path, token: token}, "application/zip", c.nodes.round)
+		if err != nil || header.Get("Retry-After") == "" {
+			return body, err
+		}
+		body.Close()
+	}
+}
+
+// LinkUser lets a person at a provider sign in as a user.
+func (o *Operator) LinkUser(ctx context.Context, user string, l NewLink) error {
+	return o.call(ctx, http.MethodPost, userPath(user)+"/links", l, nil)
+}
+
+// UnlinkUser removes a provider from a user.
+func (o *Operator) UnlinkUser(ctx context.Context, user, provider string) error {
+	return o.call(ctx, http.MethodDelete, userPath(user)+"/links/"+url.PathEscape(provider), nil, nil)
+}
+
+// MergeUsers makes a user an alias of another, which gets all that it has. It cannot be undone.
+func (o *Operator) MergeUsers(ctx context.Context, user, into string) error {
+	return o.call(ctx, http.MethodPost, userPath(user)+"/merge", UserMerge{Into: into}, nil)
+}
+
+// DeleteUser has an account deleted, or keeps one that waits for that.
+func (o *Operator) DeleteUser(ctx context.Context, user string, r DeletionRequest) (d Deletion, err error) {
+	err = o.call(ctx, http.MethodPost, userPath(user)+"/delete", r, &d)
+	return d, err
+}

@@ -1,0 +1,61 @@
+package account
+
+import (
+	"context"
+	"io"
+	"io/fs"
+
+	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/objects"
+)
+
+// pictures returns the keys under a user's prefixes, on the nodes and in a store outside. One may be in both.
+func (r *runner) pictures(ctx context.Context, user string) (keys []string, err error) {
+	for _, prefix := range fsm.PicturePrefixes(user) {
+		for page := (fsm.Listing[fsm.Object]{More: true}); page.More; {
+			v := r.node.View()
+			page = v.ListObjects(fsm.ListQuery{Bucket: r.objects.Bucket(), Prefix: prefix, After: page.Last, Max: 1000})
+			v.Close()
+			for _, o := range page.Found {
+				keys = append(keys, o.Key)
+			}
+		}
+		if outside := r.objects.Outside(); outside != nil {
+			more, err := outside.List(ctx, prefix)
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, more...)
+		}
+	}
+	return keys, nil
+}
+
+// importedKeys returns the pictures of a job that are under no user's prefixes: another stack may have kept them anywhere.
+func importedKeys(j fsm.JobRecord) (keys []string) {
+	if j.Job.Imported == 0 {
+		return nil
+	}
+	for _, it := range j.Items {
+		for _, key := range []string{it.Input, it.Output, it.Preview} {
+			if key != "" && fsm.PictureOwner(key) == "" && objects.CheckKey(key) == nil {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return keys
+}
+
+// open reads a picture; the error is fs.ErrNotExist if there is none.
+func (r *runner) open(ctx context.Context, key string) (io.ReadCloser, error) {
+	v := r.node.View()
+	o, ok := v.Object(r.objects.Bucket(), key)
+	v.Close()
+	if ok {
+		return r.objects.Open(o, 0, o.Size)
+	}
+	if outside := r.objects.Outside(); outside != nil {
+		return outside.Open(ctx, key)
+	}
+	return nil, fs.ErrNotExist
+}

@@ -1,0 +1,127 @@
+package account
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/archive"
+	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/node"
+)
+
+const (
+	parallel = 4 // exports, and erasures: a large account does not hold up the others
+
+	firstRetry = time.Second
+	lastRetry  = time.Hour
+)
+
+type runner struct {
+	node    *node.Node
+	objects *objects.Store
+	archive *archive.Archive
+	log     *slog.Logger
+}
+
+// Start has exports made and deleted users erased whenever the node leads.
+func Start(n *node.Node, store *objects.Store, log *slog.Logger) {
+	r := &runner{node: n, objects: store, archive: archive.New(store), log: log}
+	r.start("erasure", (*fsm.View).Erasures, r.erase)
+	r.start("export", (*fsm.View).PendingExports, r.export)
+}
+
+// start runs a task for each user that pending lists, until it succeeds.
+func (r *runner) start(name string, pending func(*fsm.View) []string, task func(ctx context.Context, user string) error) {
+	changed := make(chan struct{}, 1)
+	notify := func() {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	r.node.Subscribe(func(c fsm.Changes) {
+		if c.Accounts || c.Restored {
+			notify()
+		}
+	})
+	r.node.WhileLeader(name, func(ctx context.Context, _ uint64) {
+		var tasks sync.WaitGroup
+		defer tasks.Wait()
+		var running sync.Map
+		slots := make(chan struct{}, parallel)
+		for ctx.Err() == nil {
+			v := r.node.View()
+			users := pending(v)
+			v.Close()
+			for _, user := range users {
+				if _, busy := running.LoadOrStore(user, true); busy {
+					continue
+				}
+				tasks.Go(func() {
+					r.retry(ctx, slots, r.log.With("task", name, "user", user), func() error { return task(ctx, user) })
+					running.Delete(user)
+					notify() // the user may have asked again meanwhile
+				})
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	})
+}
+
+// retry calls try, in one of the slots, until it succeeds or ctx ends.
+func (r *runner) retry(ctx context.Context, slots chan struct{}, log *slog.Logger, try func() error) {
+	for pause := firstRetry; ctx.Err() == nil; pause = min(2*pause, lastRetry) {
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		err := try()
+		<-slots
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		log.Warn("work on an account failed; it is tried again", "in", pause, "error", err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// eachJob visits the jobs of a user, those in the archive too.
+func (r *runner) eachJob(ctx context.Context, user string, visit func(fsm.JobRecord) error) error {
+	v := r.node.View()
+	ids := v.JobIDs(user)
+	v.Close()
+	for _, id := range ids {
+		j, ok, err := r.job(id)
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err == nil && ok {
+			err = visit(j)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) job(id string) (fsm.JobRecord, bool, error) {
+	v := r.node.View()
+	defer v.Close()
+	if raw := v.JobRecord(id); raw != nil {
+		j, err := fsm.ParseJobRecord(raw)
+		return j, true, err
+	}
+	past, ok, err := r.archive.Job(v, id)
+	return past.JobRecord, ok, err
+}

@@ -1,0 +1,176 @@
+package oidc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lestrrat-go/jwx/v2/jwk"
+	"golang.org/x/sync/singleflight"
+)
+
+const (
+	fetchTimeout = 3 * time.Second
+	fetchPause   = 2 * time.Second // from one fetch that tokens cause to the next
+	refreshEvery = 15 * time.Minute
+	maxDocument  = 1 << 20
+
+	missingFor = time.Minute // a key id that a fetch did not bring causes no other
+	maxMissing = 64
+)
+
+// issuer holds the keys of one provider.
+type issuer struct {
+	*Verifier
+	url     string
+	fetches singleflight.Group
+
+	// Only the fetch that is under way uses these.
+	cache   *jwk.Cache
+	keysURL string
+	fetched time.Time
+
+	mu      sync.Mutex
+	keys    jwk.Set // the last that were fetched; nil before
+	missing map[string]time.Time
+}
+
+func (v *Verifier) issuer(url string) *issuer {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.issuers[url] == nil {
+		v.issuers[url] = &issuer{Verifier: v, url: url, missing: map[string]time.Time{}}
+	}
+	return v.issuers[url]
+}
+
+// keysWith returns the issuer's keys. If none has this id, it fetches them first.
+func (i *issuer) keysWith(ctx context.Context, kid string) (jwk.Set, error) {
+	i.mu.Lock()
+	keys, missed := i.keys, i.missing[kid]
+	i.mu.Unlock()
+	if keys != nil {
+		if _, ok := keys.LookupKeyID(kid); ok || kid == "" || time.Since(missed) < missingFor {
+			return keys, nil
+		}
+	}
+	select {
+	case r := <-i.fetches.DoChan("", func() (any, error) { return nil, i.fetch() }):
+		if r.Err != nil {
+			return nil, ErrUnreachable
+		}
+	case <-ctx.Done():
+		return nil, ErrUnreachable
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if len(i.missing) == maxMissing {
+		clear(i.missing)
+	}
+	i.missing[kid] = time.Now()
+	return i.keys, nil
+}
+
+func (i *issuer) fetch() (err error) {
+	select {
+	case <-time.After(time.Until(i.fetched.Add(fetchPause))):
+	case <-i.ctx.Done():
+		return i.ctx.Err()
+	}
+	if err = i.discover(); err == nil {
+		_, err = i.cache.Refresh(i.ctx, i.keysURL)
+	}
+	if i.fetched = time.Now(); err != nil {
+		i.Error(err)
+	}
+	return err
+}
+
+// discover finds out where the keys are (OpenID Connect Discovery 1.0, 4), and has the cache refresh them from there.
+func (i *issuer) discover() error {
+	res, err := i.web.Get(strings.TrimSuffix(i.url, "/") + "/.well-known/openid-configuration")
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	var found struct {
+		Issuer string `json:"issuer"`
+		Keys   string `json:"jwks_uri"`
+	}
+	switch err := json.NewDecoder(res.Body).Decode(&found); {
+	case err != nil:
+		return fmt.Errorf("read its configuration: %w", err)
+	case found.Issuer != i.url || !Secure(found.Keys):
+		return fmt.Errorf("its configuration names the issuer %.200q, with keys at %.200q", found.Issuer, found.Keys)
+	case found.Keys == i.keysURL:
+		return nil
+	case i.cache == nil:
+		i.cache = jwk.NewCache(i.ctx, jwk.WithErrSink(i), jwk.WithRefreshWindow(time.Minute))
+	default:
+		_ = i.cache.Unregister(i.keysURL) // fails only for what is not registered
+	}
+	i.keysURL = found.Keys
+	return i.cache.Register(i.keysURL, jwk.WithHTTPClient(i.web), jwk.WithPostFetcher(i), jwk.WithRefreshInterval(refreshEvery), jwk.WithIgnoreParseError(true))
+}
+
+// PostFetch implements jwk.PostFetcher.
+func (i *issuer) PostFetch(_ string, keys jwk.Set) (jwk.Set, error) {
+	if keys.Len() == 0 {
+		return nil, errors.New("it publishes no key")
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.keys = keys
+	return keys, nil
+}
+
+// Error implements jwk.ErrSink.
+func (i *issuer) Error(err error) {
+	i.log.Warn("the keys of an OpenID provider cannot be fetched", "issuer", i.url, "error", err)
+}
+
+// Secure reports whether keys may be fetched from an address: it is HTTPS, or on this machine.
+func Secure(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || u.User != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname())
+	return u.Scheme == "https" || u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost")
+}
+
+// fetcher gets documents of bounded size in bounded time. It follows redirects to HTTPS alone.
+type fetcher struct{ transport http.RoundTripper } // nil: the default one
+
+// Get implements jwk.HTTPClient.
+func (f fetcher) Get(address string) (*http.Response, error) {
+	client := http.Client{Transport: f.transport, Timeout: fetchTimeout, CheckRedirect: func(to *http.Request, via []*http.Request) error {
+		if to.URL.Scheme != "https" || len(via) > 3 {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}}
+	res, err := client.Get(address)
+	if err != nil {
+		return nil, err
+	}
+	defer res.Body.Close() // jwk.Cache closes none
+	if res.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s answers %s", address, res.Status)
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(nil, res.Body, maxDocument))
+	if err != nil {
+		return nil, err
+	}
+	res.Body = io.NopCloser(bytes.NewReader(body))
+	return res, nil
+}
