@@ -677,7 +677,7 @@ func (u *user) created(t *testing.T, node, items int) client.Ticket {
 	}
 	t.Cleanup(func() {
 		err := u.any.Cancel(context.WithoutCancel(t.Context()), ticket.JobID)
-		if err != nil && !client.Is(err, client.CodeTransition) {
+		if err != nil && !client.Is(err, client.CodeTransition) && !client.Is(err, client.CodeJobNotFound) { // it has ended, or its user is deleted
 			t.Error(err)
 		}
 	})

@@ -7,7 +7,7 @@ import "testing"
 // TestPostgres: the peer builds, forms its quorum, and answers Stoker's client in each of its scenarios.
 func TestPostgres(t *testing.T) {
 	if _, err := findPostgres("create"); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	s := brief()
 	r, err := s.open(t.Context())
