@@ -115,11 +115,11 @@ func Decode(path string, text []byte, into any) error {
 
 // examples are of texts that one may take for numbers.
 var examples = map[string]string{
-	"max_upload": "25MB", "token_life": "30d", "upload": "1h", "execute": "1d", "queue": "30m", "run": "1h", "ttl": "60s", "first_contact": "10s",
+	"max_upload": "25MiB", "token_life": "30d", "upload": "1h", "execute": "1d", "queue": "30m", "run": "1h", "ttl": "60s", "first_contact": "10s",
 	"max_wait": "30m", "load": "10m", "exec": "5m", "done": "30d", "failed": "30d", "canceled": "30d", "for": "30d",
 }
 
-// wanted says how the value of a key is written, as in max_upload = "25MB"; "" for a key that t does not have.
+// wanted says how the value of a key is written, as in max_upload = "25MiB"; "" for a key that t does not have.
 func wanted(t reflect.Type, key []string) string {
 	for _, part := range key {
 		for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {

@@ -214,7 +214,7 @@ func TestDecode_wrongType(t *testing.T) {
 		} `toml:"limits"`
 	}
 	for text, want := range map[string]string{
-		"[limits]\nmax_upload = 25":      `limits.max_upload wants a text in quotes, as in max_upload = "25MB"`,
+		"[limits]\nmax_upload = 25":      `limits.max_upload wants a text in quotes, as in max_upload = "25MiB"`,
 		"[plans.free]\nweight = \"one\"": `plans.free.weight wants a whole number`,
 	} {
 		if err := Decode("f.toml", []byte(text), &app); err == nil || !strings.Contains(err.Error(), want) {

@@ -131,7 +131,7 @@ func Queue(w io.Writer, q client.QueueStatus) {
 	}
 	Say(w, "workers waiting %d · leases %d · grants/s %.2f · dead %d", q.WaitingWorkers, q.Leases, q.GrantsPerS, q.Dead)
 	for _, line := range advice(q, depth, oldest) {
-		fmt.Fprintln(w, line)
+		Say(w, "%s", line)
 	}
 }
 

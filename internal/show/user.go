@@ -42,7 +42,7 @@ func User(w io.Writer, a client.Account) {
 		}
 	}
 	if a.Away != "" && a.Move != nil {
-		fmt.Fprintln(w, away(a.Away, *a.Move))
+		Say(w, "%s", away(a.Away, *a.Move))
 	}
 }
 

@@ -41,7 +41,7 @@ func VersionTitle(w io.Writer, v client.SettingsLine) {
 	if v.InForce {
 		line += " (in force)"
 	}
-	fmt.Fprintln(w, line)
+	Say(w, "%s", line)
 }
 
 func deployed(v client.SettingsLine) string {

@@ -18,8 +18,8 @@ const whyWidth = 40
 // Workers lists workers.
 func Workers(w io.Writer, workers []client.KnownWorker, now time.Time) {
 	if len(workers) == 0 {
-		Say(w, "No worker has been here in the last day. Start the sample with `stoker worker --operator FILE`, or one of yours with the "+
-			"worker token and the addresses in that file; the README shows both in 20 lines.")
+		Say(w, "No worker is here. Start the sample with `stoker worker --operator FILE`, or one of yours with the "+
+			"worker token and the addresses in that file; docs/workers.md shows how.")
 		return
 	}
 	t := Table(w, "worker", "state", Spare("gpu"), "holds", "presets", Spare("done"), Spare("failed"), Spare("lost leases"), Spare("faults"), "last grant", "why")
