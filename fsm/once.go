@@ -56,11 +56,14 @@ func (tx *Tx) recall(p *Proposal) (Outcome, bool) {
 	if !known {
 		return tx.refused(Refuse(OriginUnknown, "the proposal's origin is not registered or has expired")), true
 	}
+	was := o
 	for ; o.Floor < p.Floor; o.Floor++ {
 		answers.Delete(tx.Tx, key.Uint(o.Floor))
 	}
 	o.LastSeen = tx.now()
-	origins.Put(tx.Tx, key, o)
+	if o != was { // the proposals of one group all say the same
+		origins.Put(tx.Tx, key, o)
+	}
 	if p.Seq < o.Floor {
 		return tx.refused(Refuse(SequencePassed, "the origin has given this sequence up")), true
 	}

@@ -301,6 +301,9 @@ func (r *round) warmer(h head, presets []string) (int, head, bool) {
 			loaded = append(loaded, p)
 		}
 	}
+	if len(loaded) == 0 {
+		return 0, head{}, false
+	}
 	s, found := fairest(r.tx, loaded)
 	if !found {
 		return 0, head{}, false

@@ -332,7 +332,7 @@ func (r *round) pick(w Want, h head) (Job, []Item) {
 	j, _ := jobs.Get(tx, store.Str(h.ref.job))
 	first, _ := items.Get(tx, itemKey(j.ID, h.ref.idx))
 	picked := []Item{first}
-	if first.Alone {
+	if first.Alone || most == 1 {
 		return j, picked
 	}
 	for k, item := range ready.Scan(tx, store.Str(h.ref.queue).Str(j.User).Uint(j.Turn).Str(j.ID)) {

@@ -25,6 +25,7 @@ type Cache[V any] struct {
 type cached[V any] struct {
 	raw   []byte
 	value V
+	seen  atomic.Uint64 // the last version of a view that had this row: its like need not look it up
 }
 
 // NewCache declares a cache of a table's rows.
@@ -32,37 +33,47 @@ func NewCache[V any](t *Table[V]) *Cache[V] { return &Cache[V]{table: t} }
 
 // Get is Table.Get, but for what is said above: nobody may change what the value leads to.
 func (c *Cache[V]) Get(r Reader, k Key) (V, bool) {
+	version := r.version()
+	if version != 0 {
+		if known, ok := c.rows.Load(k); ok && known.(*cached[V]).seen.Load() == version {
+			return known.(*cached[V]).value, true
+		}
+	}
 	raw, ok := r.get(&c.table.records, k)
 	if !ok {
 		var none V
 		return none, false
 	}
-	return c.decode(k, raw), true
+	row := c.decode(k, raw)
+	if version != 0 {
+		row.seen.Store(version)
+	}
+	return row.value, true
 }
 
 // Scan is Table.Scan, likewise.
 func (c *Cache[V]) Scan(r Reader, prefix Key) iter.Seq2[Key, V] {
 	return func(yield func(Key, V) bool) {
 		for k, raw := range c.table.Raw(r, prefix) {
-			if !yield(k, c.decode(k, raw)) {
+			if !yield(k, c.decode(k, raw).value) {
 				return
 			}
 		}
 	}
 }
 
-func (c *Cache[V]) decode(k Key, raw []byte) V {
+func (c *Cache[V]) decode(k Key, raw []byte) *cached[V] {
 	known, ok := c.rows.Load(k)
 	if ok && bytes.Equal(known.(*cached[V]).raw, raw) {
-		return known.(*cached[V]).value
+		return known.(*cached[V])
 	}
-	v := c.table.decode(k, raw)
+	row := &cached[V]{raw: slices.Clone(raw), value: c.table.decode(k, raw)} // raw is the file's, and goes with the reader
 	if !ok && c.count.Add(1) > cacheRows {
 		c.rows.Clear()
 		c.count.Store(1)
 	}
-	c.rows.Store(k, &cached[V]{slices.Clone(raw), v}) // raw is the file's, and goes with the reader
-	return v
+	c.rows.Store(k, row)
+	return row
 }
 
 // Untouched says whether all that is cached is still what its bytes say. It is for tests: a value that somebody changed would be

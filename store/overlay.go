@@ -30,17 +30,22 @@ const overlayDegree = 16
 type overlay struct {
 	rows  *btree.Map[string, []byte]
 	bytes int // keys, values and a guess of what a row costs beside them
+
+	// id is unique in the process. Views whose live overlays have the same one see the same rows.
+	id uint64
 }
+
+var overlayIDs atomic.Uint64
 
 // rowCost is what a row occupies in memory and in a bbolt page beside its own bytes.
 const rowCost = 48
 
 func newOverlay() *overlay {
-	return &overlay{rows: btree.NewMap[string, []byte](overlayDegree)}
+	return &overlay{rows: btree.NewMap[string, []byte](overlayDegree), id: overlayIDs.Add(1)}
 }
 
 func (o *overlay) copy() *overlay {
-	return &overlay{rows: o.rows.Copy(), bytes: o.bytes}
+	return &overlay{rows: o.rows.Copy(), bytes: o.bytes, id: overlayIDs.Add(1)}
 }
 
 func (o *overlay) set(key string, val []byte) {
@@ -122,6 +127,8 @@ type Reader interface {
 	// hold returns the layers for a walk over the indexes and one table's space (empty: all tables). They stay as they are,
 	// whatever is written meanwhile, until the function is called.
 	hold(space string) (layers, func())
+	// version is equal only for readers that see the same rows; 0 if what the reader sees may change.
+	version() uint64
 }
 
 func (l *layers) find(key string) ([]byte, bool) {

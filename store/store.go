@@ -323,6 +323,8 @@ type Tx struct {
 	done    bool
 }
 
+func (tx *Tx) version() uint64 { return 0 }
+
 // hold leaves the current overlay to the walk. The next write moves the
 // transaction to a copy, which costs nothing until then, so that a loop may
 // write into the table that it walks.
@@ -393,6 +395,8 @@ func (v *View) read() *layers {
 }
 
 func (v *View) get(t *records, k Key) ([]byte, bool) { return v.read().find(t.space + string(k)) }
+
+func (v *View) version() uint64 { return v.read().live.id }
 
 func (v *View) hold(string) (layers, func()) { return *v.read(), func() {} }
 

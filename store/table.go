@@ -20,6 +20,7 @@ import (
 type Table[V any] struct {
 	records
 	indexes []*Index[V]
+	scratch sync.Pool // of *V, zero: what is passed to the codec cannot be on the stack
 }
 
 // records is what a table is whatever its values are. The compiler makes all methods of Table anew for each type of value.
@@ -55,7 +56,7 @@ func (t *records) Has(r Reader, k Key) bool {
 // panics if the key is longer than MaxKey, or v longer than MaxValue or not to be
 // encoded: that is the caller's to prevent, and the Update then leaves no trace.
 func (t *Table[V]) Put(tx *Tx, k Key, v V) {
-	raw := t.encode(k, v)
+	raw := t.encode(k, &v)
 	row := tx.row(&t.records, k)
 	if len(t.indexes) > 0 {
 		var old V
@@ -75,7 +76,7 @@ func (t *Table[V]) Put(tx *Tx, k Key, v V) {
 // write. Whoever is wrong leaves a digest and indexes that are wrong, so
 // Options.Watch, which tests set, has it looked at, and it panics.
 func (t *Table[V]) Add(tx *Tx, k Key, v V) {
-	raw := t.encode(k, v)
+	raw := t.encode(k, &v)
 	if tx.watch != nil && t.Has(tx, k) {
 		panic(fmt.Sprintf("store: a row was added to table %q where there is one, at %x", t.name, k))
 	}
@@ -86,7 +87,7 @@ func (t *Table[V]) Add(tx *Tx, k Key, v V) {
 	tx.add(&t.records, k, raw)
 }
 
-func (t *records) encode(k Key, v any) []byte {
+func (t *records) marshal(k Key, v any) []byte {
 	checkKey(k)
 	raw, err := Encode(v)
 	if err != nil {
@@ -172,9 +173,32 @@ func (t *Table[V]) walk(r Reader, lo, hi string, backward bool) iter.Seq2[Key, V
 }
 
 func (t *Table[V]) decode(k Key, raw []byte) V {
-	var v V
-	t.read(k, raw, &v)
+	p := t.borrow()
+	t.read(k, raw, p)
+	v := *p
+	t.giveBack(p)
 	return v
+}
+
+func (t *Table[V]) encode(k Key, v *V) []byte {
+	p := t.borrow()
+	*p = *v
+	raw := t.marshal(k, p)
+	t.giveBack(p)
+	return raw
+}
+
+func (t *Table[V]) borrow() *V {
+	if p, ok := t.scratch.Get().(*V); ok {
+		return p
+	}
+	return new(V)
+}
+
+func (t *Table[V]) giveBack(p *V) {
+	var zero V
+	*p = zero
+	t.scratch.Put(p)
 }
 
 func (t *records) read(k Key, raw []byte, v any) {
