@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestSlowGoClient: a program outside this module gets the client from a git server of its own, as docs/apps.md says, and signs in.
+// TestSlowGoClient: a program outside this module gets the client from a git server of its own, as docs/apps.md says, and signs in. The server is
+// installed from there, too, knows its version and runs the demo.
 func TestSlowGoClient(t *testing.T) {
 	c := shared(t)
 	dir := t.TempDir()
@@ -19,7 +20,7 @@ func TestSlowGoClient(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), name, args...)
 		cmd.Dir = dir
-		cmd.Env = append(cmd.Environ(), "GIT_CONFIG_GLOBAL="+filepath.Join(dir, "gitconfig"), "GOPRIVATE=github.com/akfldk1028/stoker", "GOFLAGS=-mod=mod", "GOWORK=off")
+		cmd.Env = append(cmd.Environ(), "GIT_CONFIG_GLOBAL="+filepath.Join(dir, "gitconfig"), "GOPRIVATE=github.com/akfldk1028/stoker", "GOFLAGS=-mod=mod", "GOWORK=off", "GOBIN="+dir)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
@@ -55,8 +56,17 @@ func main() {
 		t.Fatal(err)
 	}
 	said("go", "mod", "init", "app.example")
-	said("go", "get", "github.com/akfldk1028/stoker/client@"+said("git", "-C", bare, "rev-parse", "HEAD"))
+	commit := said("git", "-C", bare, "rev-parse", "HEAD")
+	said("go", "get", "github.com/akfldk1028/stoker/client@"+commit)
 	if out := said("go", append([]string{"run", "."}, c.operator.Endpoints...)...); !strings.HasPrefix(out, "u_") || !strings.HasSuffix(out, "<nil>") {
 		t.Errorf("it says %s", out)
 	}
+
+	said("go", "install", "github.com/akfldk1028/stoker@"+commit)
+	installed := filepath.Join(dir, "stoker")
+	version := said("go", "list", "-m", "-f", "{{.Version}}", "github.com/akfldk1028/stoker")
+	if out := said(installed, "--version"); !strings.Contains(out, version) {
+		t.Errorf("%s says that it is %s", version, out)
+	}
+	said(installed, "demo", "--nodes", "1")
 }
