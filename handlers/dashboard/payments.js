@@ -10,8 +10,8 @@ export function Payments({ may }) {
     const p = await get('/admin/payments' + query({ user: f.user, open: f.open, cursor, limit: 50 }));
     return { rows: p.payments, unread: p.unread, next: p.next_cursor };
   }, [f.user, f.open]);
-  const mend = (p) => html`<${Long} text=${p.problem} /> <${Act} label=${t('payments.book')} ask="" disabled=${!may.admin}
-    fields=${[{ name: 'user_id', label: t('user'), value: p.user_id }, { name: 'product', label: t('payments.product'), value: p.product }]}
+  const mend = (p) => html`<${Long} text=${p.problem} /> <${Act} label=${t('payments.book')} ask=${t('payments.ask')} disabled=${!may.admin}
+    fields=${[{ name: 'user_id', label: t('user'), required: false }, { name: 'product', label: t('payments.product'), required: false }]}
     act=${(body) => change('POST', `/admin/payments/${p.provider}/${encodeURIComponent(p.id)}/mend`, body).finally(list.again)} />`;
   const name = (p) => (p.url ? html`<a class="id" href=${p.url} rel="noreferrer">${p.provider} ${p.id}</a>` : html`<span class="id">${p.provider} ${p.id}</span>`);
   const unread = list.value?.unread || [];
