@@ -3,6 +3,7 @@ package handlers
 import (
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -54,8 +55,13 @@ const (
 // lingerIfRefused has the connection close in stages after a refusal that may have left much of the body unread.
 func lingerIfRefused(http *fasthttp.RequestCtx) {
 	body, size := http.RequestBodyStream(), http.Request.Header.ContentLength()
-	if http.Response.StatusCode() < 400 || body == nil || size <= smallBody && (size != inChunks || sawLastChunk(body)) {
+	if http.Response.StatusCode() < 400 || body == nil || size <= smallBody && size != inChunks {
 		return
+	}
+	if size == inChunks && !http.Response.ConnectionClose() { // only reading tells whether it is small
+		if _, err := io.CopyN(io.Discard, body, smallBody); err == io.EOF && sawLastChunk(body) {
+			return
+		}
 	}
 	conn := http.Conn()
 	if secured, ok := conn.(*tls.Conn); ok {

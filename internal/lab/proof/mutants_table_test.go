@@ -338,7 +338,7 @@ var otherMutants = []mutant{
 	},
 	{
 		Name: "foreign-job-readable", Breaks: "a user reads another user's job",
-		File: "handlers/job.go", Old: "return owner == c.user", New: "return owner != \"\"",
+		File: "handlers/job.go", Old: "return v.SameAccount(owner, c.user)", New: "return owner != \"\"",
 		By: check{"handlers", "^TestJob_SomebodyElsesIsNotFound$", nil},
 	},
 }
