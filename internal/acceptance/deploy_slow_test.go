@@ -79,6 +79,7 @@ func otherLists(t *testing.T, s client.Settings) client.Settings {
 	s.Webhooks = map[string]client.WebhookSettings{"shop": {
 		URL: "https://shop.example", Events: []string{"item.dead", "job.done"}, Secrets: []string{"webhook.shop"}, Disabled: true,
 	}}
+	s.SignIn = map[string]client.ProviderSettings{"acme": {Issuer: "https://id.example", ClientIDs: []string{"web", "app"}}}
 	presets := map[string]client.PresetSettings{}
 	for id, p := range s.Presets {
 		p.Concepts = slices.Concat([]string{"Plant"}, p.Concepts)
