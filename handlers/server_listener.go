@@ -58,7 +58,8 @@ func lingerIfRefused(http *fasthttp.RequestCtx) {
 	if http.Response.StatusCode() < 400 || body == nil || size <= smallBody && size != inChunks {
 		return
 	}
-	if size == inChunks && !http.Response.ConnectionClose() { // only reading tells whether it is small
+	// Only reading tells whether a body in chunks is small, and a node that is overloaded reads none.
+	if size == inChunks && !http.Response.ConnectionClose() && http.Response.StatusCode() != fasthttp.StatusServiceUnavailable {
 		if _, err := io.CopyN(io.Discard, body, smallBody); err == io.EOF && sawLastChunk(body) {
 			return
 		}

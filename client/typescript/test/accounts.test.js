@@ -36,9 +36,9 @@ before(async () => {
   issuer = `http://127.0.0.1:${server.address().port}`
   rollKeys()
   stoker = await cluster()
-  stoker.command(['config', 'pull'])
-  appendFileSync(join(stoker.folder, 'stoker.app.toml'), `[sign_in.acme]\nissuer = "${issuer}"\nclient_ids = ["app"]\n[payments.products.price_1]\ncredits = 100\n`)
-  stoker.command(['deploy', '-m', 'accounts'])
+  stoker.command(['config', 'pull', 'accounts.toml']) // `stoker dev` would deploy a stoker.app.toml by itself
+  appendFileSync(join(stoker.folder, 'accounts.toml'), `[sign_in.acme]\nissuer = "${issuer}"\nclient_ids = ["app"]\n[payments.products.price_1]\ncredits = 100\n`)
+  stoker.command(['deploy', 'accounts.toml', '-m', 'accounts'])
   stoker.command(['secret', 'put', 'payments.stripe.webhook'], 'whsec_1')
 })
 after(() => (server.close(), stoker.stop()))
