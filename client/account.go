@@ -79,7 +79,7 @@ type AccountExport struct {
 // SignInWith signs in with an OpenID provider and holds the token. A user who is signed in already keeps everything: the provider is
 // linked to it, or it is merged into the account that the person has.
 func (a *App) SignInWith(ctx context.Context, t IDToken) (in SignedIn, err error) {
-	if err = a.write(ctx, http.MethodPost, "/auth/oidc", t, &in); err == nil {
+	if in, err = write[SignedIn](ctx, a, http.MethodPost, "/auth/oidc", t); err == nil {
 		a.hold(in.Token)
 	}
 	return in, err
@@ -87,20 +87,18 @@ func (a *App) SignInWith(ctx context.Context, t IDToken) (in SignedIn, err error
 
 // Links lists the providers that sign in to the account.
 func (a *App) Links(ctx context.Context) ([]Link, error) {
-	var out Links
-	_, err := a.read(ctx, "/me/links", nil, &out)
+	out, err := get[Links](ctx, a, "/me/links")
 	return out.Links, err
 }
 
 // Unlink removes a provider from the account.
 func (a *App) Unlink(ctx context.Context, provider string) error {
-	return a.write(ctx, http.MethodDelete, "/me/links/"+url.PathEscape(provider), nil, nil)
+	return do(ctx, a, http.MethodDelete, "/me/links/"+url.PathEscape(provider), nil)
 }
 
 // Delete has the account deleted after a waiting time. Any sign-in before its end keeps the account.
-func (a *App) Delete(ctx context.Context) (d Deletion, err error) {
-	err = a.write(ctx, http.MethodDelete, "/me", nil, &d)
-	return d, err
+func (a *App) Delete(ctx context.Context) (Deletion, error) {
+	return write[Deletion](ctx, a, http.MethodDelete, "/me", nil)
 }
 
 // Export waits for the account's ZIP file and opens it.
@@ -110,40 +108,42 @@ func (a *App) Export(ctx context.Context) (io.ReadCloser, error) {
 
 // ExportUser has a new ZIP file of an account made, waits for it and opens it.
 func (o *Operator) ExportUser(ctx context.Context, user string) (io.ReadCloser, error) {
-	if err := o.call(ctx, http.MethodPost, userPath(user)+"/export", ExportRequest{Fresh: true}, nil); err != nil {
+	if err := do(ctx, o, http.MethodPost, userPath(user)+"/export", ExportRequest{Fresh: true}); err != nil {
 		return nil, err
 	}
-	return o.client.export(ctx, userPath(user)+"/export", o.client.cluster.AdminToken)
+	return o.client.export(ctx, userPath(user)+"/export", o.token())
 }
 
 // export needs no pause: a node waits for the file before it answers that it is not ready.
 func (c *Client) export(ctx context.Context, path, token string) (io.ReadCloser, error) {
 	for {
-		body, header, err := c.stream(ctx, request{method: http.MethodGet, path: path, token: token}, "application/zip", c.nodes.round)
-		if err != nil || header.Get("Retry-After") == "" {
-			return body, err
+		res, err := c.stream(ctx, request{method: http.MethodGet, path: path, token: token}, "application/zip", c.nodes.round)
+		if err != nil {
+			return nil, err
 		}
-		body.Close()
+		if res.Header.Get(headerRetryAfter) == "" {
+			return res.Body, nil
+		}
+		res.Body.Close()
 	}
 }
 
 // LinkUser lets a person at a provider sign in as a user.
 func (o *Operator) LinkUser(ctx context.Context, user string, l NewLink) error {
-	return o.call(ctx, http.MethodPost, userPath(user)+"/links", l, nil)
+	return do(ctx, o, http.MethodPost, userPath(user)+"/links", l)
 }
 
 // UnlinkUser removes a provider from a user.
 func (o *Operator) UnlinkUser(ctx context.Context, user, provider string) error {
-	return o.call(ctx, http.MethodDelete, userPath(user)+"/links/"+url.PathEscape(provider), nil, nil)
+	return do(ctx, o, http.MethodDelete, userPath(user)+"/links/"+url.PathEscape(provider), nil)
 }
 
 // MergeUsers makes a user an alias of another, which gets all that it has. It cannot be undone.
 func (o *Operator) MergeUsers(ctx context.Context, user, into string) error {
-	return o.call(ctx, http.MethodPost, userPath(user)+"/merge", UserMerge{Into: into}, nil)
+	return do(ctx, o, http.MethodPost, userPath(user)+"/merge", UserMerge{Into: into})
 }
 
 // DeleteUser has an account deleted, or keeps one that waits for that.
-func (o *Operator) DeleteUser(ctx context.Context, user string, r DeletionRequest) (d Deletion, err error) {
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/delete", r, &d)
-	return d, err
+func (o *Operator) DeleteUser(ctx context.Context, user string, r DeletionRequest) (Deletion, error) {
+	return write[Deletion](ctx, o, http.MethodPost, userPath(user)+"/delete", r)
 }

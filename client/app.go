@@ -38,16 +38,10 @@ func (a *App) hold(token string) {
 	a.token = token
 }
 
-// read is a GET, which any node answers.
-func (a *App) read(ctx context.Context, path string, query url.Values, out any) (http.Header, error) {
-	header, _, err := a.client.call(ctx, request{method: http.MethodGet, path: path, query: query, token: a.Token(), session: a.session}, out)
+func (a *App) send(ctx context.Context, r request, out any) (http.Header, error) {
+	r.token, r.session = a.Token(), a.session
+	header, _, err := a.client.call(ctx, r, out)
 	return header, err
-}
-
-// write is a call with an effect, which happens once.
-func (a *App) write(ctx context.Context, method, path string, body, out any) error {
-	_, _, err := a.client.call(ctx, request{method: method, path: path, body: body, token: a.Token(), session: a.session, keyed: true}, out)
-	return err
 }
 
 // SignInRequest names a device.
@@ -86,12 +80,11 @@ type FreshToken struct {
 
 // Refresh takes a new token; the old one stays valid until it expires.
 func (a *App) Refresh(ctx context.Context) error {
-	var out FreshToken
-	if err := a.write(ctx, http.MethodPost, "/auth/refresh", nil, &out); err != nil {
-		return err
+	out, err := write[FreshToken](ctx, a, http.MethodPost, "/auth/refresh", nil)
+	if err == nil {
+		a.hold(out.Token)
 	}
-	a.hold(out.Token)
-	return nil
+	return err
 }
 
 // Me is the user's account.
@@ -114,9 +107,8 @@ type Limits struct {
 }
 
 // Me reads the account.
-func (a *App) Me(ctx context.Context) (me Me, err error) {
-	_, err = a.read(ctx, "/me", nil, &me)
-	return me, err
+func (a *App) Me(ctx context.Context) (Me, error) {
+	return get[Me](ctx, a, "/me")
 }
 
 // BillingPage is a stretch of the user's ledger, newest first.
@@ -137,13 +129,8 @@ type BillingEvent struct {
 }
 
 // Billing reads the ledger from cursor on; empty means from the newest.
-func (a *App) Billing(ctx context.Context, cursor string) (page BillingPage, err error) {
-	query := url.Values{}
-	if cursor != "" {
-		query.Set("cursor", cursor)
-	}
-	_, err = a.read(ctx, "/me/billing", query, &page)
-	return page, err
+func (a *App) Billing(ctx context.Context, cursor string) (BillingPage, error) {
+	return get[BillingPage](ctx, a, "/me/billing", "cursor", cursor)
 }
 
 // PresetSummary is a preset as the list shows it.
@@ -177,15 +164,13 @@ type Concept struct {
 }
 
 // Presets lists the presets.
-func (a *App) Presets(ctx context.Context) (presets []PresetSummary, err error) {
-	_, err = a.read(ctx, "/presets", nil, &presets)
-	return presets, err
+func (a *App) Presets(ctx context.Context) ([]PresetSummary, error) {
+	return get[[]PresetSummary](ctx, a, "/presets")
 }
 
 // Preset reads one.
-func (a *App) Preset(ctx context.Context, id string) (preset Preset, err error) {
-	_, err = a.read(ctx, "/presets/"+url.PathEscape(id), nil, &preset)
-	return preset, err
+func (a *App) Preset(ctx context.Context, id string) (Preset, error) {
+	return get[Preset](ctx, a, "/presets/"+url.PathEscape(id))
 }
 
 // Rule is a user's stored set of concepts.
@@ -233,35 +218,31 @@ type RuleDeleted struct {
 
 // Rules lists the user's rules.
 func (a *App) Rules(ctx context.Context) ([]Rule, error) {
-	var out RuleList
-	_, err := a.read(ctx, "/rules", nil, &out)
+	out, err := get[RuleList](ctx, a, "/rules")
 	return out.Rules, err
 }
 
 // Rule reads one.
 func (a *App) Rule(ctx context.Context, id string) (Rule, error) {
-	var out RuleAnswer
-	_, err := a.read(ctx, rulePath(id), nil, &out)
+	out, err := get[RuleAnswer](ctx, a, rulePath(id))
 	return out.Rule, err
 }
 
 // CreateRule takes a rule slot.
 func (a *App) CreateRule(ctx context.Context, rule NewRule) (Rule, error) {
-	var out RuleAnswer
-	err := a.write(ctx, http.MethodPost, "/rules", rule, &out)
+	out, err := write[RuleAnswer](ctx, a, http.MethodPost, "/rules", rule)
 	return out.Rule, err
 }
 
 // UpdateRule changes what change names.
 func (a *App) UpdateRule(ctx context.Context, id string, change RuleChange) (Rule, error) {
-	var out RuleAnswer
-	err := a.write(ctx, http.MethodPut, rulePath(id), change, &out)
+	out, err := write[RuleAnswer](ctx, a, http.MethodPut, rulePath(id), change)
 	return out.Rule, err
 }
 
 // DeleteRule frees its slot.
 func (a *App) DeleteRule(ctx context.Context, id string) error {
-	return a.write(ctx, http.MethodDelete, rulePath(id), nil, nil)
+	return do(ctx, a, http.MethodDelete, rulePath(id), nil)
 }
 
 func rulePath(id string) string { return "/rules/" + url.PathEscape(id) }

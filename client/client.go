@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -42,21 +43,14 @@ func New(cluster Cluster) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{
+	return &Client{
 		// A node never redirects; following one would carry a token to a stranger.
 		http:     &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 		nodes:    newEndpoints(nodes),
-		patience: cluster.Patience,
-		attempt:  cluster.AttemptTimeout,
+		patience: cmp.Or(cluster.Patience, time.Minute),
+		attempt:  cmp.Or(cluster.AttemptTimeout, 15*time.Second),
 		cluster:  cluster,
-	}
-	if c.patience == 0 {
-		c.patience = time.Minute
-	}
-	if c.attempt == 0 {
-		c.attempt = 15 * time.Second
-	}
-	return c, nil
+	}, nil
 }
 
 // How long nodes are waited for when one is chosen: for the first, and then for the others.
@@ -79,10 +73,7 @@ func (c *Client) Settle(ctx context.Context) map[string]error {
 	errs := make([]error, len(round))
 	for i, node := range round {
 		all.Go(func() {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, node.String()+"/ready", nil)
-			if err == nil {
-				_, _, err = c.answer(node, req, nil)
-			}
+			_, _, err := c.answer(ctx, node, encoded{method: http.MethodGet, target: "/ready", header: http.Header{}}, nil)
 			if ctx.Err() != nil && err != nil {
 				err = noAnswer{node.Host, context.DeadlineExceeded}
 			}
@@ -123,6 +114,48 @@ type request struct {
 	patience     time.Duration // zero: the client's; forever: until it is answered
 }
 
+// caller is an App or an Operator, which sends a request with its own token.
+type caller interface {
+	send(ctx context.Context, r request, out any) (http.Header, error)
+}
+
+// get reads path and returns the answer's data. The query is as for queryOf.
+func get[Out any](ctx context.Context, by caller, path string, query ...string) (out Out, err error) {
+	_, err = by.send(ctx, request{method: http.MethodGet, path: path, query: queryOf(query...)}, &out)
+	return out, err
+}
+
+// write makes a call with an effect, which happens once, and returns the answer's data.
+func write[Out any](ctx context.Context, by caller, method, path string, body any) (out Out, err error) {
+	_, err = by.send(ctx, request{method: method, path: path, body: body, keyed: true}, &out)
+	return out, err
+}
+
+// do is write for a call whose answer is not needed.
+func do(ctx context.Context, by caller, method, path string, body any) error {
+	_, err := by.send(ctx, request{method: method, path: path, body: body, keyed: true}, nil)
+	return err
+}
+
+// queryOf takes names and values in turn, and leaves out the values that are empty.
+func queryOf(pairs ...string) url.Values {
+	query := url.Values{}
+	for pair := range slices.Chunk(pairs, 2) {
+		if pair[1] != "" {
+			query.Set(pair[0], pair[1])
+		}
+	}
+	return query
+}
+
+// valueIf is a value of a query that is only sent if it is given.
+func valueIf(given bool, value any) string {
+	if !given {
+		return ""
+	}
+	return fmt.Sprint(value)
+}
+
 // call sends r until it is answered and decodes the answer's data into out (nil: not wanted). It returns the answer's header and
 // whether there was any content.
 //
@@ -138,34 +171,19 @@ func (c *Client) call(ctx context.Context, r request, out any) (http.Header, boo
 }
 
 func (c *Client) exchange(ctx context.Context, r request, out any) (header http.Header, some bool, err error) {
-	var body []byte
-	if r.body != nil {
-		if body, err = json.Marshal(r.body); err != nil {
-			return nil, false, fmt.Errorf("%s %s: %w", r.method, r.path, err)
-		}
+	e, err := r.encode("application/json")
+	if err != nil {
+		return nil, false, err
 	}
-	fixed := r.headers()
-	traced(ctx, fixed)
+	traced(ctx, e.header)
 	token, mark := r.session.begin()
 	if token != "" && r.method == http.MethodGet {
-		fixed.Set(headerIndex, token)
+		e.header.Set(headerIndex, token)
 	}
-	if r.attempt == 0 {
-		r.attempt = c.attempt
-	}
-	err = c.persist(ctx, r.method+" "+r.path, r.patience, c.nodes.round, func(ctx context.Context, node *url.URL) error {
-		ctx, cancel := context.WithTimeout(ctx, r.attempt)
+	err = c.persist(ctx, r.method+" "+r.path, r.patience, c.nodes.round, func(ctx context.Context, node *url.URL) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.attempt, c.attempt))
 		defer cancel()
-		target := node.String() + r.path
-		if len(r.query) > 0 {
-			target += "?" + r.query.Encode()
-		}
-		req, err := http.NewRequestWithContext(ctx, r.method, target, bytes.NewReader(body))
-		if err != nil {
-			return errFinal{err}
-		}
-		req.Header = fixed.Clone()
-		header, some, err = c.answer(node, req, out)
+		header, some, err = c.answer(ctx, node, e, out)
 		return err
 	})
 	if err == nil {
@@ -174,41 +192,84 @@ func (c *Client) exchange(ctx context.Context, r request, out any) (header http.
 	return header, some, err
 }
 
-// headers are made once per call: every attempt is the same request to whoever deduplicates or traces it.
-func (r request) headers() http.Header {
-	h := http.Header{}
-	h.Set("User-Agent", "stoker-go")
-	h.Set("Accept", "application/json")
-	h.Set(headerRequestID, "c-"+strings.ToLower(rand.Text()))
-	if r.body != nil {
-		h.Set("Content-Type", "application/json")
-	}
-	if r.token != "" {
-		h.Set(headerAuthorization, "Bearer "+r.token)
-	}
-	if r.keyed {
-		h.Set(headerKey, rand.Text())
-	}
-	return h
+// encoded is a request ready to be sent. It is made once per call: every attempt is the same request to whoever deduplicates or traces it.
+type encoded struct {
+	method, target string
+	header         http.Header
+	body           []byte
 }
 
-// answer makes one attempt at one node and reads it to its end: an answer cut in the middle is as good as none.
-func (c *Client) answer(node *url.URL, req *http.Request, out any) (http.Header, bool, error) {
+func (r request) encode(accept string) (e encoded, err error) {
+	e = encoded{method: r.method, target: r.path, header: http.Header{}}
+	e.header.Set("User-Agent", "stoker-go")
+	e.header.Set("Accept", accept)
+	e.header.Set(headerRequestID, "c-"+strings.ToLower(rand.Text()))
+	if len(r.query) > 0 {
+		e.target += "?" + r.query.Encode()
+	}
+	if r.body != nil {
+		e.header.Set("Content-Type", "application/json")
+		if e.body, err = json.Marshal(r.body); err != nil {
+			return e, fmt.Errorf("%s %s: %w", r.method, r.path, err)
+		}
+	}
+	if r.token != "" {
+		e.header.Set(headerAuthorization, "Bearer "+r.token)
+	}
+	if r.keyed {
+		e.header.Set(headerKey, rand.Text())
+	}
+	return e, nil
+}
+
+// open makes one attempt at one node. It returns a success, whose body the caller closes, or an error for persist.
+func (c *Client) open(ctx context.Context, node *url.URL, e encoded) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, e.method, node.String()+e.target, bytes.NewReader(e.body))
+	if err != nil {
+		return nil, errFinal{err}
+	}
+	req.Header = e.header.Clone()
 	res, err := c.http.Do(req)
 	if err != nil {
-		return nil, false, noAnswer{node.Host, err}
+		return nil, noAnswer{node.Host, err}
 	}
+	return res, refusedBy(node, res, judge)
+}
+
+// refusedBy returns nil for a success. Any other answer is read, closed and judged.
+func refusedBy(node *url.URL, res *http.Response, judge func(*Error) error) error {
+	if res.StatusCode/100 == 2 {
+		return nil
+	}
+	text, err := readAnswer(node, res)
+	if err != nil {
+		return err
+	}
+	return judge(refusal(node.Host, res, text))
+}
+
+// readAnswer reads a body to its end and closes it: an answer cut in the middle is as good as none.
+func readAnswer(node *url.URL, res *http.Response) ([]byte, error) {
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer+1))
 	switch {
 	case err != nil:
-		return nil, false, fmt.Errorf("%s: the answer was cut: %w", node.Host, err)
+		return nil, fmt.Errorf("%s: the answer was cut: %w", node.Host, err)
 	case len(text) > maxAnswer:
-		return nil, false, errFinal{fmt.Errorf("%s: the answer is larger than %d bytes", node.Host, maxAnswer)}
-	case res.StatusCode/100 != 2:
-		return nil, false, judge(refusal(node.Host, res, text))
-	case res.StatusCode == http.StatusNoContent || out == nil:
-		return res.Header, false, nil
+		return nil, errFinal{fmt.Errorf("%s: the answer is larger than %d bytes", node.Host, maxAnswer)}
+	}
+	return text, nil
+}
+
+// answer is open for an answer in JSON, whose data it decodes into out.
+func (c *Client) answer(ctx context.Context, node *url.URL, e encoded, out any) (http.Header, bool, error) {
+	res, err := c.open(ctx, node, e)
+	if err != nil {
+		return nil, false, err
+	}
+	text, err := readAnswer(node, res)
+	if err != nil || res.StatusCode == http.StatusNoContent || out == nil {
+		return res.Header, false, err
 	}
 	var envelope struct{ Data json.RawMessage }
 	if err := json.Unmarshal(text, &envelope); err != nil {
@@ -237,9 +298,7 @@ func newEndpoints(nodes []*url.URL) *endpoints {
 func (e *endpoints) round() []*url.URL {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	round := make([]*url.URL, 0, len(e.nodes))
-	round = append(round, e.nodes[e.current:]...)
-	return append(round, e.nodes[:e.current]...)
+	return slices.Concat(e.nodes[e.current:], e.nodes[:e.current])
 }
 
 // leave moves on from a node that did not serve. Only the first of many calls that met the same dead node moves: the others
@@ -261,34 +320,25 @@ func (e *endpoints) begin(node *url.URL) {
 
 // member tells whether host is one of the nodes.
 func (e *endpoints) member(host string) bool {
-	for _, node := range e.nodes {
-		if node.Host == host {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.nodes, func(node *url.URL) bool { return node.Host == host })
 }
 
 // forever is the patience of what must arrive however long it takes, such as a worker's result.
 const forever = time.Duration(-1)
-
-// errBusy is a node that was told to pace this client; asking another node would not change that.
-type errBusy struct{ refused *Error }
-
-func (e errBusy) Error() string { return e.refused.Error() }
-func (e errBusy) Unwrap() error { return e.refused }
 
 // errFinal wraps an error that another attempt would meet again.
 type errFinal struct{ error }
 
 func (e errFinal) Unwrap() error { return e.error }
 
-// judge sorts an API call's refusal: final, wait here, or (as it is) try the next node.
+// paces reports whether the node asks this client to slow down; asking another node would not change that.
+func (e *Error) paces() bool {
+	return e.Status == http.StatusTooManyRequests && e.Code == CodeRateLimited
+}
+
+// judge marks an API call's refusal as final, unless waiting or another node may help.
 func judge(e *Error) error {
-	switch {
-	case e.Status == http.StatusTooManyRequests && e.Code == CodeRateLimited:
-		return errBusy{e}
-	case e.Status == http.StatusBadGateway, e.Status == http.StatusServiceUnavailable, e.Status == http.StatusGatewayTimeout:
+	if e.paces() || e.Status == http.StatusBadGateway || e.Status == http.StatusServiceUnavailable || e.Status == http.StatusGatewayTimeout {
 		return e
 	}
 	return errFinal{e}
@@ -305,75 +355,66 @@ func judgeObject(e *Error) error {
 // persist runs attempt over rounds of nodes until one succeeds, one refuses for good, or patience ends. With a deadline in ctx
 // patience is that; without one it is the argument, zero meaning the cluster's.
 func (c *Client) persist(ctx context.Context, what string, patience time.Duration, round func() []*url.URL, attempt func(ctx context.Context, node *url.URL) error) error {
-	if patience == 0 {
-		patience = c.patience
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		patience = time.Until(deadline)
-	} else if patience > 0 {
+	patience = cmp.Or(patience, c.patience)
+	if _, ok := ctx.Deadline(); !ok && patience > 0 {
 		bounded, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		ctx = bounded
 	}
 	var last error // the last answer says more than "context deadline exceeded"
-	operation := func() (struct{}, error) {
-		err, wait := c.once(ctx, round(), attempt)
-		var final errFinal
-		switch {
-		case err == nil:
-			return struct{}{}, nil
-		case errors.As(err, &final):
-			last = final.error
-			return struct{}{}, backoff.Permanent(err)
-		case ctx.Err() != nil:
-			return struct{}{}, backoff.Permanent(err)
+	for pace := fullJitter(); ctx.Err() == nil; {
+		wait, err := c.once(ctx, round(), attempt)
+		if err == nil {
+			return nil
+		}
+		if final, ok := errors.AsType[errFinal](err); ok {
+			return fmt.Errorf("%s: %w", what, final.error)
+		}
+		if ctx.Err() != nil {
+			break
 		}
 		last = err
 		if wait > 0 { // at least so long, and spread, so that not all who were told come back at once
-			err = &backoff.RetryAfterError{Duration: wait + time.Duration(mathrand.Int64N(int64(wait)/4+1))}
+			wait += mathrand.N(wait/4 + 1)
+			pace.Reset()
+		} else {
+			wait = pace.NextBackOff()
 		}
-		return struct{}{}, err
+		if deadline, ok := ctx.Deadline(); ok && wait > time.Until(deadline) {
+			return fmt.Errorf("%s: no node served it: %w", what, last)
+		}
+		sleep(ctx, wait)
 	}
-	_, err := backoff.Retry(ctx, operation,
-		backoff.WithBackOff(fullJitter()),
-		backoff.WithMaxElapsedTime(max(patience, 0))) // 0: no limit; else stop when the next wait would pass it
-	var final errFinal
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &final):
-		return fmt.Errorf("%s: %w", what, last)
-	case ctx.Err() != nil && last != nil:
+	if last != nil {
 		return fmt.Errorf("%s: %w; before that: %w", what, context.Cause(ctx), last)
-	case ctx.Err() != nil:
-		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
-	return fmt.Errorf("%s: no node served it: %w", what, last)
+	return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 }
 
 // once visits each node until one serves or refuses for good. Of nodes that did not serve it returns the last error and the
 // longest wait that one asked for.
-func (c *Client) once(ctx context.Context, round []*url.URL, attempt func(ctx context.Context, node *url.URL) error) (last error, wait time.Duration) {
+func (c *Client) once(ctx context.Context, round []*url.URL, attempt func(ctx context.Context, node *url.URL) error) (wait time.Duration, err error) {
 	for _, node := range round {
-		err := attempt(ctx, node)
-		var busy errBusy
-		var final errFinal
-		switch {
-		case err == nil:
-			return nil, 0
-		case errors.As(err, &final) || ctx.Err() != nil:
-			return err, 0
-		case errors.As(err, &busy):
-			return err, busy.refused.RetryAfter
+		if err = attempt(ctx, node); err == nil || errors.As(err, new(errFinal)) || ctx.Err() != nil {
+			return 0, err
 		}
-		c.nodes.leave(node)
-		last = err
-		var refused *Error
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*Error](err); ok {
+			if refused.paces() {
+				return refused.RetryAfter, err
+			}
 			wait = max(wait, refused.RetryAfter)
 		}
+		c.nodes.leave(node)
 	}
-	return last, wait
+	return wait, err
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
 }
 
 // fullJitter waits between 0 and a cap that doubles from 100 ms to 4 s.
@@ -506,10 +547,7 @@ type watch struct {
 	limit  time.Duration
 }
 
-// guard watches with the limit of transfers.
-func guard(ctx context.Context) (context.Context, *watch) { return guardFor(ctx, stall) }
-
-func guardFor(ctx context.Context, limit time.Duration) (context.Context, *watch) {
+func guard(ctx context.Context, limit time.Duration) (context.Context, *watch) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	w := &watch{ctx: ctx, cancel: cancel, limit: limit}
 	w.timer = time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w for %s", errStalled, limit)) })
@@ -563,61 +601,18 @@ func traced(ctx context.Context, h http.Header) {
 	}
 }
 
-// stream sends a request until a node begins to answer, for at most the client's patience or r's own, and hands the answer over
+// stream sends a request until a node begins to answer, for at most the client's patience, and hands the answer over
 // as it comes: for as long as ctx lives and nobody closes it.
-func (c *Client) stream(ctx context.Context, r request, accept string, nodes func() []*url.URL) (body io.ReadCloser, header http.Header, err error) {
-	var text []byte
-	if r.body != nil {
-		if text, err = json.Marshal(r.body); err != nil {
-			return nil, nil, fmt.Errorf("%s %s: %w", r.method, r.path, err)
-		}
-	}
-	fixed := r.headers()
-	fixed.Set("Accept", accept)
-	stop := context.CancelFunc(func() {})
-	patience := c.patience
-	if r.patience > 0 {
-		patience = r.patience
-	}
-	began, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	err = c.persist(began, r.method+" "+r.path, 0, nodes, func(_ context.Context, node *url.URL) error {
-		// The body outlives the attempt, so the attempt's context must not end it.
-		var alive context.Context
-		alive, stop = context.WithCancel(ctx)
-		req, err := http.NewRequestWithContext(alive, r.method, node.String()+r.path+"?"+r.query.Encode(), bytes.NewReader(text))
-		if err != nil {
-			return errFinal{err}
-		}
-		req.Header = fixed.Clone()
-		res, err := c.http.Do(req)
-		if err != nil {
-			stop()
-			return err
-		}
-		if res.StatusCode/100 != 2 {
-			said, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswer)) // only to be shown
-			res.Body.Close()
-			stop()
-			return judge(refusal(node.Host, res, said))
-		}
-		body, header = ending{res.Body, stop}, res.Header
-		return nil
-	})
+func (c *Client) stream(ctx context.Context, r request, accept string, nodes func() []*url.URL) (res *http.Response, err error) {
+	e, err := r.encode(accept)
 	if err != nil {
-		stop()
-		return nil, nil, err
+		return nil, err
 	}
-	return body, header, nil
-}
-
-// ending gives a request's context up with its body.
-type ending struct {
-	io.ReadCloser
-	stop context.CancelFunc
-}
-
-func (e ending) Close() error {
-	defer e.stop()
-	return e.ReadCloser.Close()
+	opening, cancel := context.WithTimeout(ctx, c.patience)
+	defer cancel()
+	err = c.persist(opening, r.method+" "+r.path, 0, nodes, func(_ context.Context, node *url.URL) (err error) {
+		res, err = c.open(ctx, node, e) // the body outlives the attempt, so the attempt's context must not end it
+		return err
+	})
+	return res, err
 }

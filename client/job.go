@@ -1,17 +1,14 @@
 package client
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -195,9 +192,8 @@ func (a *App) CreateJob(ctx context.Context, preset string, items int) (Ticket, 
 }
 
 // OpenJob is CreateJob for a job that may go on by itself.
-func (a *App) OpenJob(ctx context.Context, job JobRequest) (ticket Ticket, err error) {
-	err = a.write(ctx, http.MethodPost, "/jobs", job, &ticket)
-	return ticket, err
+func (a *App) OpenJob(ctx context.Context, job JobRequest) (Ticket, error) {
+	return write[Ticket](ctx, a, http.MethodPost, "/jobs", job)
 }
 
 // StreamURLs open a job's stream without a header, which browsers cannot set there: new EventSource(url), new WebSocket(url).
@@ -208,45 +204,35 @@ type StreamURLs struct {
 }
 
 // StreamURLs signs URLs for one job's stream, to be given to a browser.
-func (a *App) StreamURLs(ctx context.Context, jobID string) (out StreamURLs, err error) {
-	return out, a.write(ctx, http.MethodPost, jobPath(jobID)+"/stream-urls", nil, &out)
+func (a *App) StreamURLs(ctx context.Context, jobID string) (StreamURLs, error) {
+	return write[StreamURLs](ctx, a, http.MethodPost, jobPath(jobID)+"/stream-urls", nil)
 }
 
 // ConfirmUpload says that all pictures are there. The refusal UPLOAD_INCOMPLETE names those that are not.
 func (a *App) ConfirmUpload(ctx context.Context, jobID string) error {
-	return a.write(ctx, http.MethodPost, jobPath(jobID)+"/confirm-upload", nil, nil)
+	return do(ctx, a, http.MethodPost, jobPath(jobID)+"/confirm-upload", nil)
 }
 
 // Execute puts the job's items into the queue.
 func (a *App) Execute(ctx context.Context, jobID string, what Execution) error {
-	return a.write(ctx, http.MethodPost, jobPath(jobID)+"/execute", what, nil)
+	return do(ctx, a, http.MethodPost, jobPath(jobID)+"/execute", what)
 }
 
 // Cancel ends the job and refunds what was not done.
 func (a *App) Cancel(ctx context.Context, jobID string) error {
-	return a.write(ctx, http.MethodPost, jobPath(jobID)+"/cancel", nil, nil)
+	return do(ctx, a, http.MethodPost, jobPath(jobID)+"/cancel", nil)
 }
 
 // Job reads one job.
 func (a *App) Job(ctx context.Context, jobID string) (Job, error) {
-	var out JobAnswer
-	_, err := a.read(ctx, jobPath(jobID), nil, &out)
+	out, err := get[JobAnswer](ctx, a, jobPath(jobID))
 	return out.Job, err
 }
 
 // Jobs lists the user's jobs, newest first, and the cursor of the next page, empty at the end.
 func (a *App) Jobs(ctx context.Context, q JobsQuery) (jobs []JobSummary, next string, err error) {
-	query := url.Values{}
-	if q.Cursor != "" {
-		query.Set("cursor", q.Cursor)
-	}
-	if q.Limit > 0 {
-		query.Set("limit", strconv.Itoa(q.Limit))
-	}
-	if q.Status != "" {
-		query.Set("status", string(q.Status))
-	}
-	header, err := a.read(ctx, "/jobs", query, &jobs)
+	query := queryOf("cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit), "status", string(q.Status))
+	header, err := a.send(ctx, request{method: http.MethodGet, path: "/jobs", query: query}, &jobs)
 	if err != nil {
 		return nil, "", err
 	}
@@ -255,18 +241,11 @@ func (a *App) Jobs(ctx context.Context, q JobsQuery) (jobs []JobSummary, next st
 
 // History lists every step that the job ever made, oldest first.
 func (a *App) History(ctx context.Context, jobID string) ([]Transition, error) {
-	var out JobHistory
-	_, err := a.read(ctx, jobPath(jobID)+"/history", nil, &out)
+	out, err := get[JobHistory](ctx, a, jobPath(jobID)+"/history")
 	return out.Events, err
 }
 
 func jobPath(id string) string { return "/jobs/" + url.PathEscape(id) }
-
-// silence is how long a stream may say nothing, not even a keep-alive comment, before it is taken for dead.
-const silence = 45 * time.Second
-
-// maxEvent bounds one event: a snapshot of a job of 200 items with signed URLs is far below it.
-const maxEvent = 4 << 20
 
 // Event is one message of a job's stream.
 type Event struct {
@@ -284,21 +263,13 @@ func (e Event) Status() Status {
 	if e.Type == "item" || e.Type == "progress" || json.Unmarshal(e.Data, &told) != nil {
 		return "" // an item's is not the job's
 	}
-	if told.Status == "" {
-		return told.Job.Status
-	}
-	return told.Status
+	return cmp.Or(told.Status, told.Job.Status)
 }
 
 // Progress is how far the event says that items are; nil unless it is of type progress. Progress lives in memory only: what came
 // while a stream was cut is not told again.
 func (e Event) Progress() (items []Progress) {
-	var told struct {
-		Items []struct {
-			Idx     int
-			Percent float64
-		}
-	}
+	var told ProgressEvent
 	if e.Type != "progress" || json.Unmarshal(e.Data, &told) != nil {
 		return nil
 	}
@@ -355,161 +326,26 @@ type StreamMessage struct {
 // node served for as long as [Cluster.Patience].
 func (a *App) Events(ctx context.Context, jobID, lastID string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		s := stream{app: a, path: jobPath(jobID) + "/events", last: lastID, yield: yield}
+		s := eventSource{client: a.client, path: jobPath(jobID) + "/events", token: a.Token, last: lastID}
+		take := func(e Event) error {
+			if ended := e.Status().Terminal(); !yield(e, nil) || ended {
+				return errStopped
+			}
+			return nil
+		}
 		over := false // the job had ended before the current stream was opened
-		pace := fullJitter()
-		for {
-			before := s.last
-			clean, err := s.follow(ctx)
-			switch {
-			case s.stopped || s.ended:
-				return
-			case err != nil:
-				yield(Event{}, err)
-				return
-			case clean && over:
-				return // opened after the end, read to its end: there is nothing more
+		between := func(clean bool) error {
+			if clean && over {
+				return errStopped // opened after the end, read to its end: there is nothing more
 			}
 			// Cut, or ended by a node that is shutting down, or by one with nothing to tell after lastID. Ask before opening
 			// again, not after: what happens in between is then in the next stream.
 			job, err := a.Job(ctx, jobID)
-			if err != nil {
-				yield(Event{}, err)
-				return
-			}
 			over = job.Status.Terminal()
-			if s.last != before {
-				pace.Reset()
-				continue
-			}
-			select { // nothing came: do not open streams as fast as they end
-			case <-time.After(pace.NextBackOff()):
-			case <-ctx.Done():
-			}
-		}
-	}
-}
-
-// stream is the state that survives from one connection to the next.
-type stream struct {
-	app     *App
-	path    string
-	last    string
-	yield   func(Event, error) bool
-	ended   bool // a terminal status was yielded
-	stopped bool // the caller broke out of its loop
-}
-
-// follow opens the stream, at whichever node gives it, and yields its events; clean means that the server ended it. The error is
-// only of opening: a stream that breaks is not an error but the next connection's beginning.
-func (s *stream) follow(ctx context.Context) (clean bool, err error) {
-	err = s.app.client.persist(ctx, "GET "+s.path, 0, s.app.client.nodes.round, func(opening context.Context, node *url.URL) error {
-		err := s.app.client.eventStream(ctx, opening, node, s.path, s.app.Token(), s.last, func(r io.Reader) error {
-			var err error
-			if clean, err = s.read(r); errors.As(err, new(errFinal)) {
-				return err
-			}
-			return nil
-		})
-		if err != nil {
 			return err
 		}
-		if !s.stopped && !s.ended {
-			s.app.client.nodes.leave(node) // it broke, or it is shutting down
-		}
-		return nil
-	})
-	return clean, err
-}
-
-// read yields whole events; clean means that the server ended the stream.
-func (s *stream) read(r io.Reader) (clean bool, err error) {
-	err = readEvents(r, s.last, func(id, event string, data []byte) bool {
-		if data == nil {
-			return true
-		}
-		e := Event{ID: id, Type: event, Data: data}
-		s.last = id
-		s.ended = e.Status().Terminal()
-		s.stopped = !s.yield(e, nil)
-		return !s.stopped && !s.ended
-	})
-	if errors.As(err, new(errFinal)) {
-		return false, fmt.Errorf("%s: %w", s.path, err)
-	}
-	return err == nil, nil
-}
-
-// eventStream opens a stream of Server-Sent Events at a node, behind last, and has it read until it ends. The patience of opening must
-// not end the stream, so the connection lives on ctx. The error is of opening, or what read returned.
-func (c *Client) eventStream(ctx, opening context.Context, node *url.URL, path, token, last string, read func(io.Reader) error) error {
-	live, watch := guardFor(ctx, silence)
-	defer watch.stop()
-	giveUp := context.AfterFunc(opening, func() { watch.cancel(context.Cause(opening)) })
-	slow := time.AfterFunc(c.attempt, func() { watch.cancel(errStalled) })
-	res, err := c.openEvents(live, node, path, token, last)
-	slow.Stop()
-	giveUp()
-	if err != nil {
-		return watch.explain(err)
-	}
-	defer res.Body.Close()
-	return read(watch.reader(res.Body))
-}
-
-func (c *Client) openEvents(ctx context.Context, node *url.URL, path, token, last string) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, node.String()+path, nil)
-	if err != nil {
-		return nil, errFinal{err}
-	}
-	req.Header = request{token: token}.headers()
-	req.Header.Set("Accept", "text/event-stream")
-	if last != "" {
-		req.Header.Set(headerLastEventID, last)
-	}
-	res, err := c.http.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	if res.StatusCode == http.StatusOK {
-		return res, nil
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
-	if err != nil {
-		return nil, err
-	}
-	return nil, judge(refusal(node.Host, res, text))
-}
-
-// readEvents parses a stream as the HTML standard says (section 9.2.6) and hands over whole events, in which data may be nil,
-// until told to stop; a half one at a cut is dropped, and so is asked for again. id is the last one that came, on an earlier
-// connection to begin with.
-func readEvents(r io.Reader, id string, take func(id, event string, data []byte) bool) error {
-	lines := bufio.NewScanner(r)
-	lines.Buffer(make([]byte, 4096), maxEvent)
-	var event string
-	var data []string
-	for lines.Scan() {
-		line := strings.TrimSuffix(lines.Text(), "\r")
-		field, value, _ := strings.Cut(line, ":")
-		value = strings.TrimPrefix(value, " ")
-		switch {
-		case line != "" && field == "id":
-			id = value
-		case line != "" && field == "event":
-			event = value
-		case line != "" && field == "data":
-			data = append(data, value)
-		case line == "" && len(data) > 0:
-			if !take(id, event, []byte(strings.Join(data, "\n"))) {
-				return nil
-			}
-			event, data = "", nil
+		if err := s.follow(ctx, take, between); !errors.Is(err, errStopped) {
+			yield(Event{}, err)
 		}
 	}
-	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return errFinal{fmt.Errorf("an event is larger than %d bytes", maxEvent)}
-	}
-	return lines.Err()
 }

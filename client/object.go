@@ -34,7 +34,7 @@ func (c *Client) Upload(ctx context.Context, presigned string, body Body) error 
 	}
 	kind := http.DetectContentType(head)
 	return c.persist(ctx, "PUT "+target.Path, 0, c.holders(target), func(ctx context.Context, node *url.URL) error {
-		ctx, watch := guard(ctx)
+		ctx, watch := guard(ctx, stall)
 		defer watch.stop()
 		// The body is this attempt's own reader. net/http closes it, which must not close the source.
 		section := io.NewSectionReader(body, 0, body.Size())
@@ -57,7 +57,7 @@ func (c *Client) Upload(ctx context.Context, presigned string, body Body) error 
 			return watch.explain(err)
 		}
 		defer res.Body.Close()
-		return objectAnswer(node, res)
+		return refusedBy(node, res, judgeObject)
 	})
 }
 
@@ -84,7 +84,7 @@ func (c *Client) Download(ctx context.Context, presigned string, w io.Writer) (w
 	}
 	var tag string // of the object whose first bytes w holds
 	err = c.persist(ctx, "GET "+target.Path, 0, c.holders(target), func(ctx context.Context, node *url.URL) error {
-		ctx, watch := guard(ctx)
+		ctx, watch := guard(ctx, stall)
 		defer watch.stop()
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, at(target, node), nil)
 		if err != nil {
@@ -100,7 +100,7 @@ func (c *Client) Download(ctx context.Context, presigned string, w io.Writer) (w
 			return watch.explain(err)
 		}
 		defer res.Body.Close()
-		if err := objectAnswer(node, res); err != nil {
+		if err := refusedBy(node, res, judgeObject); err != nil {
 			return err
 		}
 		if written > 0 && res.Header.Get("ETag") != tag {
@@ -156,17 +156,6 @@ func at(target, node *url.URL) string {
 	moved := *target
 	moved.Scheme, moved.Host = node.Scheme, node.Host
 	return moved.String()
-}
-
-func objectAnswer(node *url.URL, res *http.Response) error {
-	if res.StatusCode/100 == 2 {
-		return nil
-	}
-	text, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
-	if err != nil {
-		return err
-	}
-	return judgeObject(refusal(node.Host, res, text))
 }
 
 // sink tells an error of the writer, which no node can mend, from one of the connection.

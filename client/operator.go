@@ -30,9 +30,8 @@ func (c *Client) Operator() *Operator { return &Operator{client: c} }
 
 // Status is a node's view of the cluster. It grows with the server, so it is handed over as the server's own JSON; decode into
 // a struct of what you show.
-func (o *Operator) Status(ctx context.Context) (status json.RawMessage, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/status", nil, &status)
-	return status, err
+func (o *Operator) Status(ctx context.Context) (json.RawMessage, error) {
+	return get[json.RawMessage](ctx, o, "/admin/status")
 }
 
 // Account is a user as the operator sees it, with the newest of its ledger.
@@ -190,29 +189,29 @@ type LoggedOut struct {
 }
 
 // User reads an account.
-func (o *Operator) User(ctx context.Context, id string) (user Account, err error) {
-	err = o.call(ctx, http.MethodGet, userPath(id), nil, &user)
-	return user, err
+func (o *Operator) User(ctx context.Context, id string) (Account, error) {
+	return get[Account](ctx, o, userPath(id))
 }
 
 // GrantCredits books amount (negative takes) on the user's ledger, once, with the reason.
 func (o *Operator) GrantCredits(ctx context.Context, user string, amount int64, reason string) error {
 	body := CreditGrant{Amount: amount, Reason: reason}
-	return o.call(ctx, http.MethodPost, userPath(user)+"/credits", body, nil)
+	return do(ctx, o, http.MethodPost, userPath(user)+"/credits", body)
 }
 
 // SetPlan moves the user to a plan.
 func (o *Operator) SetPlan(ctx context.Context, user, plan string) error {
 	body := PlanChange{Plan: plan}
-	return o.call(ctx, http.MethodPut, userPath(user)+"/plan", body, nil)
+	return do(ctx, o, http.MethodPut, userPath(user)+"/plan", body)
 }
 
-func (o *Operator) call(ctx context.Context, method, path string, body, out any) error {
-	_, _, err := o.client.call(ctx, request{
-		method: method, path: path, body: body, token: o.client.cluster.AdminToken, keyed: method != http.MethodGet,
-	}, out)
-	return err
+func (o *Operator) send(ctx context.Context, r request, out any) (http.Header, error) {
+	r.token = o.token()
+	header, _, err := o.client.call(ctx, r, out)
+	return header, err
 }
+
+func (o *Operator) token() string { return o.client.cluster.AdminToken }
 
 func userPath(id string) string { return "/admin/users/" + url.PathEscape(id) }
 

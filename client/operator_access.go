@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -72,22 +71,20 @@ type KeyRevoked struct {
 func (o *Operator) CreateKey(ctx context.Context, k NewKey) (secret string, made AccessKey, at ObjectStore, err error) {
 	secret = rand.Text() + rand.Text()
 	body := KeyRequest{k.Name, "STOKER" + rand.Text()[:14], secret, k.Access, k.Prefix, int64(k.Life / time.Second)}
-	var out KeyAnswer
-	err = o.call(ctx, http.MethodPost, "/admin/keys", body, &out)
+	out, err := write[KeyAnswer](ctx, o, http.MethodPost, "/admin/keys", body)
 	return secret, out.Key, out.Store, err
 }
 
 // Keys lists the access keys, and where they are for.
 func (o *Operator) Keys(ctx context.Context) ([]AccessKey, ObjectStore, error) {
-	var out KeyList
-	err := o.call(ctx, http.MethodGet, "/admin/keys", nil, &out)
+	out, err := get[KeyList](ctx, o, "/admin/keys")
 	return out.Keys, out.Store, err
 }
 
 // RevokeKey ends an access key, by its name or by itself: it opens nothing more,
 // on any node that has heard of it.
 func (o *Operator) RevokeKey(ctx context.Context, name string) error {
-	return o.call(ctx, http.MethodDelete, "/admin/keys/"+url.PathEscape(name), nil, nil)
+	return do(ctx, o, http.MethodDelete, "/admin/keys/"+url.PathEscape(name), nil)
 }
 
 // TokenKind is whose a token is.
@@ -159,33 +156,30 @@ func (o *Operator) CreateToken(ctx context.Context, t NewToken) (text string, ma
 	text = prefix + strings.ToLower(rand.Text())
 	sum := sha256.Sum256([]byte(text))
 	body := TokenRequest{t.Name, t.Kind, t.Scope, hex.EncodeToString(sum[:]), int64(t.Life / time.Second)}
-	var out TokenAnswer
-	err = o.call(ctx, http.MethodPost, "/admin/tokens", body, &out)
+	out, err := write[TokenAnswer](ctx, o, http.MethodPost, "/admin/tokens", body)
 	return text, out.Token, err
 }
 
 // WhoAmI says whose token this operator shows, and to which cluster.
-func (o *Operator) WhoAmI(ctx context.Context) (me Caller, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/whoami", nil, &me)
-	return me, err
+func (o *Operator) WhoAmI(ctx context.Context) (Caller, error) {
+	return get[Caller](ctx, o, "/admin/whoami")
 }
 
 // Tokens lists all tokens.
 func (o *Operator) Tokens(ctx context.Context) ([]AccessToken, error) {
-	var out TokenList
-	err := o.call(ctx, http.MethodGet, "/admin/tokens", nil, &out)
+	out, err := get[TokenList](ctx, o, "/admin/tokens")
 	return out.Tokens, err
 }
 
 // RevokeToken ends a token: it opens nothing more, on any node.
 func (o *Operator) RevokeToken(ctx context.Context, name string) error {
-	return o.call(ctx, http.MethodDelete, "/admin/tokens/"+url.PathEscape(name), nil, nil)
+	return do(ctx, o, http.MethodDelete, "/admin/tokens/"+url.PathEscape(name), nil)
 }
 
 // RevokeUser signs a user out for good, or lets it in again.
 func (o *Operator) RevokeUser(ctx context.Context, user string, revoked bool) error {
 	body := UserRevocation{&revoked}
-	return o.call(ctx, http.MethodPost, userPath(user)+"/revoke", body, nil)
+	return do(ctx, o, http.MethodPost, userPath(user)+"/revoke", body)
 }
 
 // Secrets are the names of what the cluster keeps sealed.
@@ -247,28 +241,25 @@ type JWTRolled struct {
 }
 
 // Secrets lists names and keys.
-func (o *Operator) Secrets(ctx context.Context) (all Secrets, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/secrets", nil, &all)
-	return all, err
+func (o *Operator) Secrets(ctx context.Context) (Secrets, error) {
+	return get[Secrets](ctx, o, "/admin/secrets")
 }
 
 // PutSecret keeps a value under a name, sealed, for so long (whole seconds; zero: for good); use says what the cluster does with it.
 func (o *Operator) PutSecret(ctx context.Context, name, value string, life time.Duration) (use string, replaced bool, err error) {
 	body := SecretRequest{value, int64(life / time.Second)}
-	var out SecretPut
-	err = o.call(ctx, http.MethodPut, "/admin/secrets/"+url.PathEscape(name), body, &out)
+	out, err := write[SecretPut](ctx, o, http.MethodPut, "/admin/secrets/"+url.PathEscape(name), body)
 	return out.Use, out.Replaced, err
 }
 
 // DeleteSecret forgets a secret.
 func (o *Operator) DeleteSecret(ctx context.Context, name string) error {
-	return o.call(ctx, http.MethodDelete, "/admin/secrets/"+url.PathEscape(name), nil, nil)
+	return do(ctx, o, http.MethodDelete, "/admin/secrets/"+url.PathEscape(name), nil)
 }
 
 // Rekey seals everything with the newest seal key of the node that is asked; all members must hold it.
 func (o *Operator) Rekey(ctx context.Context) (key string, resealed int, err error) {
-	var out Rekeyed
-	err = o.call(ctx, http.MethodPost, "/admin/rekey", nil, &out)
+	out, err := write[Rekeyed](ctx, o, http.MethodPost, "/admin/rekey", nil)
 	return out.SealKey, out.Resealed, err
 }
 
@@ -276,8 +267,7 @@ func (o *Operator) Rekey(ctx context.Context) (key string, resealed int, err err
 // everybody signs in again.
 func (o *Operator) RollJWT(ctx context.Context, drop bool) (keys int, err error) {
 	body := JWTRoll{drop}
-	var out JWTRolled
-	err = o.call(ctx, http.MethodPost, "/admin/jwt/roll", body, &out)
+	out, err := write[JWTRolled](ctx, o, http.MethodPost, "/admin/jwt/roll", body)
 	return out.Keys, err
 }
 
@@ -329,24 +319,21 @@ type IssuedCertificate struct {
 }
 
 // Certificates asks a node.
-func (o *Operator) Certificates(ctx context.Context) (all Certificates, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/certificates", nil, &all)
-	return all, err
+func (o *Operator) Certificates(ctx context.Context) (Certificates, error) {
+	return get[Certificates](ctx, o, "/admin/certificates")
 }
 
 // RotateCA has a new CA take over. It goes on by itself; members named in without are not waited for, and locked out when it is done.
 func (o *Operator) RotateCA(ctx context.Context, without []string) (ca, phase string, err error) {
 	body := CARotation{append([]string{}, without...)}
-	var out CATakeover
-	err = o.call(ctx, http.MethodPost, "/admin/certificates/rotate", body, &out)
+	out, err := write[CATakeover](ctx, o, http.MethodPost, "/admin/certificates/rotate", body)
 	return out.CA, out.Phase, err
 }
 
 // IssueCertificate has a request (PKCS #10, PEM) signed for a member, and gives the CAs that it is to believe.
 func (o *Operator) IssueCertificate(ctx context.Context, id, request string) (certificate, caPEM string, err error) {
 	body := CertificateRequest{request}
-	var out IssuedCertificate
-	err = o.call(ctx, http.MethodPost, "/admin/certificates/"+url.PathEscape(id)+"/issue", body, &out)
+	out, err := write[IssuedCertificate](ctx, o, http.MethodPost, "/admin/certificates/"+url.PathEscape(id)+"/issue", body)
 	return out.Certificate, out.CAPEM, err
 }
 
@@ -380,24 +367,7 @@ type AuditPage struct {
 }
 
 // Audit reads the audit log.
-func (o *Operator) Audit(ctx context.Context, q AuditQuery) (page AuditPage, err error) {
-	query := url.Values{}
-	set := func(key, value string) {
-		if value != "" {
-			query.Set(key, value)
-		}
-	}
-	set("who", q.Who)
-	set("cursor", q.Cursor)
-	set("after", q.After)
-	if !q.Since.IsZero() {
-		set("since", q.Since.UTC().Format(time.RFC3339))
-	}
-	if q.Limit > 0 {
-		set("limit", strconv.Itoa(q.Limit))
-	}
-	_, _, err = o.client.call(ctx, request{
-		method: http.MethodGet, path: "/admin/audit", query: query, token: o.client.cluster.AdminToken,
-	}, &page)
-	return page, err
+func (o *Operator) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
+	return get[AuditPage](ctx, o, "/admin/audit", "who", q.Who, "cursor", q.Cursor, "after", q.After,
+		"since", valueIf(!q.Since.IsZero(), q.Since.UTC().Format(time.RFC3339)), "limit", valueIf(q.Limit > 0, q.Limit))
 }

@@ -144,59 +144,54 @@ type JoinTokenRevoked struct {
 }
 
 // Members lists them.
-func (o *Operator) Members(ctx context.Context) (m Members, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/members", nil, &m)
-	return m, err
+func (o *Operator) Members(ctx context.Context) (Members, error) {
+	return get[Members](ctx, o, "/admin/members")
 }
 
 // RemoveMember takes a member's seat for good, or with look says what that would do.
-func (o *Operator) RemoveMember(ctx context.Context, id string, force, look bool) (r Removal, err error) {
+func (o *Operator) RemoveMember(ctx context.Context, id string, force, look bool) (Removal, error) {
 	body := RemovalRequest{force, look}
-	err = o.call(ctx, http.MethodPost, memberPath(id)+"/remove", body, &r)
-	return r, err
+	return write[Removal](ctx, o, http.MethodPost, memberPath(id)+"/remove", body)
 }
 
 // DrainNode has a member left alone before maintenance: no leadership, no polls, not ready.
 func (o *Operator) DrainNode(ctx context.Context, id string) error {
-	return o.call(ctx, http.MethodPost, memberPath(id)+"/drain", nil, nil)
+	return do(ctx, o, http.MethodPost, memberPath(id)+"/drain", nil)
 }
 
 // ResumeNode brings it back to work.
 func (o *Operator) ResumeNode(ctx context.Context, id string) error {
-	return o.call(ctx, http.MethodPost, memberPath(id)+"/resume", nil, nil)
+	return do(ctx, o, http.MethodPost, memberPath(id)+"/resume", nil)
 }
 
 // TransferLeadership hands leadership to a node, to the one furthest along when to is empty, and says to whom.
 func (o *Operator) TransferLeadership(ctx context.Context, to string) (leader string, err error) {
-	var out Leader
 	body := LeaderTransfer{to}
-	err = o.call(ctx, http.MethodPost, "/admin/leader/transfer", body, &out)
+	out, err := write[Leader](ctx, o, http.MethodPost, "/admin/leader/transfer", body)
 	return out.Leader, err
 }
 
 // SetAutopilot says after how long the leader removes a dead voter; 0 is never.
 func (o *Operator) SetAutopilot(ctx context.Context, removeDeadAfter time.Duration) error {
 	body := AutopilotChange{int64(removeDeadAfter / time.Second)}
-	return o.call(ctx, http.MethodPut, "/admin/autopilot", body, nil)
+	return do(ctx, o, http.MethodPut, "/admin/autopilot", body)
 }
 
 // JoinTokens lists those that have not expired.
 func (o *Operator) JoinTokens(ctx context.Context) ([]JoinToken, error) {
-	var out JoinTokenList
-	err := o.call(ctx, http.MethodGet, "/admin/join-tokens", nil, &out)
+	out, err := get[JoinTokenList](ctx, o, "/admin/join-tokens")
 	return out.JoinTokens, err
 }
 
 // CreateJoinToken makes one known.
-func (o *Operator) CreateJoinToken(ctx context.Context, t NewJoinToken) (p JoinPlace, err error) {
+func (o *Operator) CreateJoinToken(ctx context.Context, t NewJoinToken) (JoinPlace, error) {
 	body := JoinTokenRequest{t.ID, hex.EncodeToString(t.SecretHash), int64(t.Life / time.Second), t.For, t.Note}
-	err = o.call(ctx, http.MethodPost, "/admin/join-tokens", body, &p)
-	return p, err
+	return write[JoinPlace](ctx, o, http.MethodPost, "/admin/join-tokens", body)
 }
 
 // RevokeJoinToken makes one worthless. Who came in by it stays.
 func (o *Operator) RevokeJoinToken(ctx context.Context, id string) error {
-	return o.call(ctx, http.MethodDelete, "/admin/join-tokens/"+url.PathEscape(id), nil, nil)
+	return do(ctx, o, http.MethodDelete, "/admin/join-tokens/"+url.PathEscape(id), nil)
 }
 
 func memberPath(id string) string { return "/admin/members/" + url.PathEscape(id) }
@@ -234,16 +229,14 @@ type AlarmCleared struct {
 }
 
 // Upgrade says which versions the nodes run.
-func (o *Operator) Upgrade(ctx context.Context) (u Upgrade, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/upgrade", nil, &u)
-	return u, err
+func (o *Operator) Upgrade(ctx context.Context) (Upgrade, error) {
+	return get[Upgrade](ctx, o, "/admin/upgrade")
 }
 
 // FinalizeUpgrade raises the cluster to the newest feature level, and gives it. It
 // is refused until every node understands it; there is no way back.
 func (o *Operator) FinalizeUpgrade(ctx context.Context) (level uint64, err error) {
-	var out FeatureLevel
-	err = o.call(ctx, http.MethodPost, "/admin/upgrade", nil, &out)
+	out, err := write[FeatureLevel](ctx, o, http.MethodPost, "/admin/upgrade", nil)
 	return out.Level, err
 }
 
@@ -298,19 +291,13 @@ type Alarm struct {
 }
 
 // Verify has every node show its hashes, and read all its rows first if scrub says so.
-func (o *Operator) Verify(ctx context.Context, scrub bool) (v Verification, err error) {
-	path := "/admin/verify"
-	if scrub {
-		path += "?scrub=true"
-	}
-	err = o.call(ctx, http.MethodGet, path, nil, &v)
-	return v, err
+func (o *Operator) Verify(ctx context.Context, scrub bool) (Verification, error) {
+	return get[Verification](ctx, o, "/admin/verify", "scrub", valueIf(scrub, true))
 }
 
 // ClearAlarm lets the cluster spend again.
 func (o *Operator) ClearAlarm(ctx context.Context) (cleared Alarm, err error) {
-	var out AlarmCleared
-	err = o.call(ctx, http.MethodPost, "/admin/verify/clear", nil, &out)
+	out, err := write[AlarmCleared](ctx, o, http.MethodPost, "/admin/verify/clear", nil)
 	return out.Cleared, err
 }
 
@@ -336,32 +323,20 @@ func (o *Operator) Backup(ctx context.Context, r BackupRequest) (*BackupStream, 
 		}
 		nodes = func() []*url.URL { return []*url.URL{node} }
 	}
-	call := request{method: http.MethodGet, path: "/admin/backup", query: url.Values{}, token: o.client.cluster.AdminToken}
-	if r.Blobs != "" {
-		call.query.Set("blobs", r.Blobs)
-	}
-	body, header, err := o.client.stream(ctx, call, "application/x-tar", nodes)
+	call := request{method: http.MethodGet, path: "/admin/backup", query: queryOf("blobs", r.Blobs), token: o.token()}
+	res, err := o.client.stream(ctx, call, "application/x-tar", nodes)
 	if err != nil {
 		return nil, err
 	}
-	about, _ := strconv.ParseInt(header.Get("X-Stoker-Backup-Bytes"), 10, 64)
-	return &BackupStream{ReadCloser: body, Bytes: about}, nil
+	about, _ := strconv.ParseInt(res.Header.Get("X-Stoker-Backup-Bytes"), 10, 64)
+	return &BackupStream{ReadCloser: res.Body, Bytes: about}, nil
 }
 
 // locate finds a node's public port by its id.
 func (o *Operator) locate(ctx context.Context, id string) (*url.URL, error) {
-	text, err := o.Status(ctx)
+	status, err := get[struct{ Members []Member }](ctx, o, "/admin/status")
 	if err != nil {
 		return nil, err
-	}
-	var status struct {
-		Members []struct {
-			ID   string `json:"id"`
-			HTTP string `json:"http"`
-		} `json:"members"`
-	}
-	if err := json.Unmarshal(text, &status); err != nil {
-		return nil, fmt.Errorf("status: %w", err)
 	}
 	for _, m := range status.Members {
 		if m.ID == id && m.HTTP != "" {
@@ -409,9 +384,8 @@ type Epoch struct {
 }
 
 // Backups lists them.
-func (o *Operator) Backups(ctx context.Context) (all Backups, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/backups", nil, &all)
-	return all, err
+func (o *Operator) Backups(ctx context.Context) (Backups, error) {
+	return get[Backups](ctx, o, "/admin/backups")
 }
 
 // CellMove is a user's move between two cells as one of them knows it.
@@ -445,6 +419,40 @@ type UserLeave struct {
 	Back bool   `json:"back,omitempty"`
 }
 
+// MovePart is a part of a user that leaves: what one cell answers is what the other takes. Clients hand it over as it is.
+type MovePart struct {
+	From string `json:"from"` // the cluster that it leaves
+	To   string `json:"to"`
+	Move string `json:"move"`
+
+	Head    *MoveHead    `json:"head,omitempty"`
+	Behind  int          `json:"behind"` // rows of the ledger before these
+	Entries []MovedEntry `json:"entries,omitempty"`
+	Jobs    []OldJob     `json:"jobs,omitempty"`
+}
+
+// MoveHead is the user itself, in the first part.
+type MoveHead struct {
+	Plan       string    `json:"plan"`
+	DeviceHash string    `json:"device_hash"`
+	CreatedAt  time.Time `json:"created_at"`
+	Rules      []OldRule `json:"rules,omitempty"`
+	Entries    int       `json:"entries"` // of its ledger
+
+	Email        string `json:"email,omitempty"`
+	AuthProvider string `json:"auth_provider,omitempty"`
+}
+
+// MovedEntry is a row of the ledger.
+type MovedEntry struct {
+	ID        string    `json:"id"`
+	Type      string    `json:"type"`
+	Amount    int64     `json:"amount"`
+	Ref       string    `json:"ref,omitempty"`
+	By        string    `json:"by,omitempty"`
+	CreatedAt time.Time `json:"created_at"`
+}
+
 // UserLeft decides a move: what has arrived in the other cell.
 type UserLeft struct {
 	Move    string `json:"move"`
@@ -464,62 +472,50 @@ type UserSettlement struct {
 
 // ClusterID is the id of the cluster.
 func (o *Operator) ClusterID(ctx context.Context) (string, error) {
-	var out struct {
-		ID string `json:"cluster_id"`
-	}
-	err := o.call(ctx, http.MethodGet, "/admin/status", nil, &out)
-	return out.ID, err
+	status, err := get[ClusterStatus](ctx, o, "/admin/status")
+	return status.ClusterID, err
 }
 
 // LeaveUser begins a move of a user to the cluster to. From here on the user does nothing but end its open jobs. Again it answers
 // how far the move is.
-func (o *Operator) LeaveUser(ctx context.Context, user, to string) (m CellMove, err error) {
+func (o *Operator) LeaveUser(ctx context.Context, user, to string) (CellMove, error) {
 	body := UserLeave{To: to}
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/leave", body, &m)
-	return m, err
+	return write[CellMove](ctx, o, http.MethodPost, userPath(user)+"/leave", body)
 }
 
 // StayUser takes back a move that is not decided; the other cell is told with SettleUser.
-func (o *Operator) StayUser(ctx context.Context, user string) (m CellMove, err error) {
+func (o *Operator) StayUser(ctx context.Context, user string) (CellMove, error) {
 	body := UserLeave{Back: true}
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/leave", body, &m)
-	return m, err
+	return write[CellMove](ctx, o, http.MethodPost, userPath(user)+"/leave", body)
 }
 
 // Departure reads a part of a user that leaves; it is handed to the other cell as it is. The first part has no cursor; with the
 // second one behind says how much of the ledger the other cell has. next is empty behind the last part.
 func (o *Operator) Departure(ctx context.Context, user, cursor string, behind int) (part json.RawMessage, next string, err error) {
-	var out struct {
+	type departure struct {
 		Part json.RawMessage `json:"part"`
 		Next string          `json:"next_cursor"`
 	}
-	path := userPath(user) + "/departure"
-	if cursor != "" {
-		path += "?" + url.Values{"cursor": {cursor}, "behind": {strconv.Itoa(behind)}}.Encode()
-	}
-	err = o.call(ctx, http.MethodGet, path, nil, &out)
+	out, err := get[departure](ctx, o, userPath(user)+"/departure", "cursor", cursor, "behind", valueIf(cursor != "", behind))
 	return out.Part, out.Next, err
 }
 
 // ArriveUser brings a part; again it changes nothing.
-func (o *Operator) ArriveUser(ctx context.Context, user string, part json.RawMessage) (m CellMove, err error) {
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/arrive", part, &m)
-	return m, err
+func (o *Operator) ArriveUser(ctx context.Context, user string, part json.RawMessage) (CellMove, error) {
+	return write[CellMove](ctx, o, http.MethodPost, userPath(user)+"/arrive", part)
 }
 
 // LeftUser decides a move, if what has arrived is all that the user has. Again it answers as before.
-func (o *Operator) LeftUser(ctx context.Context, user, move string, arrived CellMove) (m CellMove, err error) {
+func (o *Operator) LeftUser(ctx context.Context, user, move string, arrived CellMove) (CellMove, error) {
 	body := UserLeft{move, arrived.Entries, arrived.Credits}
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/left", body, &m)
-	return m, err
+	return write[CellMove](ctx, o, http.MethodPost, userPath(user)+"/left", body)
 }
 
 // SettleUser ends a move in the cell that the user comes to, from the cluster from, as the other one's LeftUser or StayUser
 // answered. Again it answers as before.
-func (o *Operator) SettleUser(ctx context.Context, user, from string, left CellMove) (m CellMove, err error) {
+func (o *Operator) SettleUser(ctx context.Context, user, from string, left CellMove) (CellMove, error) {
 	body := UserSettlement{from, left.Move, left.Entries, left.Credits, left.Revoked, left.State == MoveUndone}
-	err = o.call(ctx, http.MethodPost, userPath(user)+"/settle", body, &m)
-	return m, err
+	return write[CellMove](ctx, o, http.MethodPost, userPath(user)+"/settle", body)
 }
 
 // Disks is how the objects' blobs are, node by node.
@@ -552,13 +548,11 @@ type Disk struct {
 }
 
 // Disks asks all nodes how their blobs are.
-func (o *Operator) Disks(ctx context.Context) (d Disks, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/objects", nil, &d)
-	return d, err
+func (o *Operator) Disks(ctx context.Context) (Disks, error) {
+	return get[Disks](ctx, o, "/admin/objects")
 }
 
 // ScrubObjects has all nodes read all their blobs now, and replace what is damaged. It does not wait for the end.
-func (o *Operator) ScrubObjects(ctx context.Context) (d Disks, err error) {
-	err = o.call(ctx, http.MethodPost, "/admin/objects/scrub", struct{}{}, &d)
-	return d, err
+func (o *Operator) ScrubObjects(ctx context.Context) (Disks, error) {
+	return write[Disks](ctx, o, http.MethodPost, "/admin/objects/scrub", struct{}{})
 }

@@ -4,13 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -48,18 +47,10 @@ type SQLRequest struct {
 
 // SQL asks a statement.
 func (o *Operator) SQL(ctx context.Context, q SQLQuery) (*SQLRows, error) {
-	body := SQLRequest{q.SQL, q.Timeout.Seconds(), q.MaxRows}
-	call := request{method: http.MethodPost, path: "/admin/sql", query: url.Values{}, body: body, token: o.client.cluster.AdminToken}
-	if q.Stale {
-		call.query.Set("consistency", "stale")
-	}
-	stream, _, err := o.client.stream(ctx, call, "application/x-ndjson", o.client.nodes.round)
-	if err != nil {
+	r := request{method: http.MethodPost, path: "/admin/sql", body: SQLRequest{q.SQL, q.Timeout.Seconds(), q.MaxRows}}
+	rows := &SQLRows{}
+	if err := rows.lines.open(ctx, o, r, q.Stale, rows); err != nil {
 		return nil, err
-	}
-	rows := &SQLRows{lines: newLineReader(stream)}
-	if err := rows.lines.head(rows); err != nil {
-		return nil, errors.Join(err, stream.Close())
 	}
 	return rows, nil
 }
@@ -107,17 +98,9 @@ type SQLColumn = struct {
 
 // SQLExport begins an export.
 func (o *Operator) SQLExport(ctx context.Context, stale bool) (*SQLExport, error) {
-	call := request{method: http.MethodGet, path: "/admin/sql/export", query: url.Values{}, token: o.client.cluster.AdminToken}
-	if stale {
-		call.query.Set("consistency", "stale")
-	}
-	stream, _, err := o.client.stream(ctx, call, "application/x-ndjson", o.client.nodes.round)
-	if err != nil {
+	e := &SQLExport{}
+	if err := e.lines.open(ctx, o, request{method: http.MethodGet, path: "/admin/sql/export"}, stale, e); err != nil {
 		return nil, err
-	}
-	e := &SQLExport{lines: newLineReader(stream)}
-	if err := e.lines.head(e); err != nil {
-		return nil, errors.Join(err, stream.Close())
 	}
 	return e, nil
 }
@@ -157,22 +140,25 @@ type sqlLine struct {
 	Error *Error  `json:"error"`
 }
 
-func newLineReader(from io.ReadCloser) lineReader {
-	return lineReader{from, bufio.NewReaderSize(from, 64<<10)}
-}
-
-func (l lineReader) head(into any) error {
+// open sends r and decodes the answer's first line into head.
+func (l *lineReader) open(ctx context.Context, o *Operator, r request, stale bool, head any) error {
+	r.token, r.query = o.token(), queryOf("consistency", valueIf(stale, "stale"))
+	res, err := o.client.stream(ctx, r, "application/x-ndjson", o.client.nodes.round)
+	if err != nil {
+		return err
+	}
+	l.from, l.text = res.Body, bufio.NewReaderSize(res.Body, 64<<10)
 	text, err := l.text.ReadBytes('\n')
 	if err != nil {
-		return cut(err)
+		return errors.Join(cut(err), l.from.Close())
 	}
-	if err := json.Unmarshal(text, into); err != nil {
-		return fmt.Errorf("the answer's first line: %w", err)
+	if err := json.Unmarshal(text, head); err != nil {
+		return errors.Join(fmt.Errorf("the answer's first line: %w", err), l.from.Close())
 	}
 	return nil
 }
 
-func (l lineReader) next() (line sqlLine, err error) {
+func (l *lineReader) next() (line sqlLine, err error) {
 	text, err := l.text.ReadBytes('\n')
 	if err != nil {
 		return line, cut(err)
@@ -206,23 +192,17 @@ func sqlRow(text []byte) ([]any, error) {
 		return nil, fmt.Errorf("a row of the answer: %w", err)
 	}
 	for i, v := range row {
+		var err error
 		switch v := v.(type) {
 		case json.Number:
-			if n, err := strconv.ParseInt(v.String(), 10, 64); err == nil {
-				row[i] = n
-			} else if row[i], err = v.Float64(); err != nil {
-				return nil, fmt.Errorf("a row of the answer: %w", err)
+			if row[i], err = v.Int64(); err != nil {
+				row[i], err = v.Float64()
 			}
 		case map[string]any:
-			var blob struct{ Base64 []byte }
-			text, err := json.Marshal(v)
-			if err == nil {
-				err = json.Unmarshal(text, &blob)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("a row of the answer: %w", err)
-			}
-			row[i] = blob.Base64
+			row[i], err = base64.StdEncoding.DecodeString(fmt.Sprint(v["base64"]))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("a row of the answer: %w", err)
 		}
 	}
 	return row, nil
@@ -328,7 +308,6 @@ type ImportReport struct {
 
 // Import brings users and ended jobs over, each as a whole or not at all, and answers for each. Again it changes nothing.
 func (o *Operator) Import(ctx context.Context, in Import) (users, jobs []Fate, err error) {
-	var out ImportReport
-	err = o.call(ctx, http.MethodPost, "/admin/import", in, &out)
+	out, err := write[ImportReport](ctx, o, http.MethodPost, "/admin/import", in)
 	return out.Users, out.Jobs, err
 }

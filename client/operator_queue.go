@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -178,19 +177,13 @@ var verbs = map[WorkerState]string{
 }
 
 // Queue reads the queue's state.
-func (o *Operator) Queue(ctx context.Context) (status QueueStatus, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/queue", nil, &status)
-	return status, err
+func (o *Operator) Queue(ctx context.Context) (QueueStatus, error) {
+	return get[QueueStatus](ctx, o, "/admin/queue")
 }
 
 // Dead lists dead letters from cursor on; empty means from the beginning.
-func (o *Operator) Dead(ctx context.Context, cursor string) (page DeadPage, err error) {
-	r := request{method: http.MethodGet, path: "/admin/queue/dead", token: o.client.cluster.AdminToken}
-	if cursor != "" {
-		r.query = url.Values{"cursor": {cursor}}
-	}
-	_, _, err = o.client.call(ctx, r, &page)
-	return page, err
+func (o *Operator) Dead(ctx context.Context, cursor string) (DeadPage, error) {
+	return get[DeadPage](ctx, o, "/admin/queue/dead", "cursor", cursor)
 }
 
 // Kick tries a dead item again, or all dead items of the job if idx is negative: in a new job, which checks and debits like any
@@ -200,8 +193,7 @@ func (o *Operator) Kick(ctx context.Context, job string, idx int) (newJob string
 	if idx >= 0 {
 		body.Idx = &idx
 	}
-	var out Kicked
-	err = o.call(ctx, http.MethodPost, "/admin/queue/kick", body, &out)
+	out, err := write[Kicked](ctx, o, http.MethodPost, "/admin/queue/kick", body)
 	return out.JobID, err
 }
 
@@ -211,8 +203,7 @@ func (o *Operator) Drop(ctx context.Context, job string, idx int) (items int, er
 	if idx >= 0 {
 		body.Idx = &idx
 	}
-	var out Dropped
-	err = o.call(ctx, http.MethodPost, "/admin/queue/drop", body, &out)
+	out, err := write[Dropped](ctx, o, http.MethodPost, "/admin/queue/drop", body)
 	return out.Items, err
 }
 
@@ -228,31 +219,24 @@ func (o *Operator) Resume(ctx context.Context, preset string) (paused []string, 
 
 func (o *Operator) gate(ctx context.Context, verb, preset string) ([]string, error) {
 	body := PauseRequest{preset}
-	var out Paused
-	err := o.call(ctx, http.MethodPost, "/admin/queue/"+verb, body, &out)
+	out, err := write[Paused](ctx, o, http.MethodPost, "/admin/queue/"+verb, body)
 	return out.Paused, err
 }
 
 // Purge cancels the queued jobs of a preset, of a user, or of both at once (empty: any) and says how many there were.
 func (o *Operator) Purge(ctx context.Context, preset, user string) (canceled int, err error) {
-	out, err := o.purge(ctx, PurgeRequest{Preset: preset, User: user})
+	out, err := write[Purged](ctx, o, http.MethodPost, "/admin/queue/purge", PurgeRequest{Preset: preset, User: user})
 	return out.CanceledJobs, err
 }
 
 // PurgePart is Purge for about a second, so that its caller can show how far it is, or stop. Call it again while there is more.
 func (o *Operator) PurgePart(ctx context.Context, preset, user string) (Purged, error) {
-	return o.purge(ctx, PurgeRequest{Preset: preset, User: user, Part: true})
-}
-
-func (o *Operator) purge(ctx context.Context, body PurgeRequest) (out Purged, err error) {
-	err = o.call(ctx, http.MethodPost, "/admin/queue/purge", body, &out)
-	return out, err
+	return write[Purged](ctx, o, http.MethodPost, "/admin/queue/purge", PurgeRequest{Preset: preset, User: user, Part: true})
 }
 
 // Workers lists the workers that were heard of lately.
 func (o *Operator) Workers(ctx context.Context) ([]KnownWorker, error) {
-	var out WorkerList
-	err := o.call(ctx, http.MethodGet, "/admin/workers", nil, &out)
+	out, err := get[WorkerList](ctx, o, "/admin/workers")
 	return out.Workers, err
 }
 
@@ -263,8 +247,7 @@ func (o *Operator) SetWorker(ctx context.Context, id string, state WorkerState, 
 		return worker, fmt.Errorf("no worker state %q: want %s, %s, %s or %s", state, WorkerActive, WorkerDraining, WorkerQuarantined, WorkerExiting)
 	}
 	body := WorkerOrder{why}
-	var out WorkerAnswer
-	err = o.call(ctx, http.MethodPost, "/admin/workers/"+url.PathEscape(id)+"/"+verb, body, &out)
+	out, err := write[WorkerAnswer](ctx, o, http.MethodPost, "/admin/workers/"+url.PathEscape(id)+"/"+verb, body)
 	return out.Worker, err
 }
 
@@ -404,51 +387,35 @@ type JobPicture struct {
 func adminJobPath(id string) string { return "/admin/jobs/" + url.PathEscape(id) }
 
 // Jobs lists everybody's jobs.
-func (o *Operator) Jobs(ctx context.Context, q JobQuery) (page JobLines, err error) {
-	query := url.Values{}
-	for key, value := range map[string]string{"user": q.User, "status": string(q.Status), "preset": q.Preset, "search": q.Search, "cursor": q.Cursor} {
-		if value != "" {
-			query.Set(key, value)
-		}
-	}
-	if q.Limit > 0 {
-		query.Set("limit", strconv.Itoa(q.Limit))
-	}
-	_, _, err = o.client.call(ctx, request{
-		method: http.MethodGet, path: "/admin/jobs", query: query, token: o.client.cluster.AdminToken,
-	}, &page)
-	return page, err
+func (o *Operator) Jobs(ctx context.Context, q JobQuery) (JobLines, error) {
+	return get[JobLines](ctx, o, "/admin/jobs", "user", q.User, "status", string(q.Status), "preset", q.Preset, "search", q.Search,
+		"cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit))
 }
 
 // Job reads anybody's job.
 func (o *Operator) Job(ctx context.Context, id string) (JobDetail, error) {
-	var out JobDetailAnswer
-	err := o.call(ctx, http.MethodGet, adminJobPath(id), nil, &out)
+	out, err := get[JobDetailAnswer](ctx, o, adminJobPath(id))
 	return out.Job, err
 }
 
 // JobLog reads a job's whole life.
-func (o *Operator) JobLog(ctx context.Context, id string) (log JobLog, err error) {
-	err = o.call(ctx, http.MethodGet, adminJobPath(id)+"/log", nil, &log)
-	return log, err
+func (o *Operator) JobLog(ctx context.Context, id string) (JobLog, error) {
+	return get[JobLog](ctx, o, adminJobPath(id)+"/log")
 }
 
 // Explain says what a job waits for.
-func (o *Operator) Explain(ctx context.Context, job string) (e Explanation, err error) {
-	err = o.call(ctx, http.MethodGet, adminJobPath(job)+"/why", nil, &e)
-	return e, err
+func (o *Operator) Explain(ctx context.Context, job string) (Explanation, error) {
+	return get[Explanation](ctx, o, adminJobPath(job)+"/why")
 }
 
 // CancelJob ends anybody's job and says how many credits were given back.
 func (o *Operator) CancelJob(ctx context.Context, id string) (refunded int64, err error) {
-	var out EndedJob
-	err = o.call(ctx, http.MethodPost, adminJobPath(id)+"/cancel", nil, &out)
+	out, err := write[EndedJob](ctx, o, http.MethodPost, adminJobPath(id)+"/cancel", nil)
 	return out.Refunded, err
 }
 
 // RetryJob tries again what an ended job has not done: in a new job, which checks and debits like any other.
 func (o *Operator) RetryJob(ctx context.Context, id string) (newJob string, items int, err error) {
-	var out RetriedJob
-	err = o.call(ctx, http.MethodPost, adminJobPath(id)+"/retry", nil, &out)
+	out, err := write[RetriedJob](ctx, o, http.MethodPost, adminJobPath(id)+"/retry", nil)
 	return out.JobID, out.Items, err
 }

@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 )
 
 // Settings are the app's configuration, as in its file. Times and sizes are texts like "30m", "14d" and "25MiB"; what is left
 // empty is as in a new cluster, but for plans and presets: there are those that are named.
 type Settings struct {
-	Plans   map[string]PlanSettings   `toml:"plans" json:"plans,omitempty"`
-	Presets map[string]PresetSettings `toml:"presets" json:"presets,omitempty"`
+	Plans   map[string]PlanSettings   `toml:"plans" json:"plans,omitzero"`
+	Presets map[string]PresetSettings `toml:"presets" json:"presets,omitzero"`
 
 	Budgets struct {
 		Upload  string `toml:"upload" json:"upload,omitempty"`
@@ -38,7 +37,7 @@ type Settings struct {
 		Inputs   *KeepSettings        `toml:"inputs" json:"inputs,omitempty"`
 		Outputs  *KeepSettings        `toml:"outputs" json:"outputs,omitempty"`
 		Previews *KeepSettings        `toml:"previews" json:"previews,omitempty"`
-		Prefixes []PrefixKeepSettings `toml:"prefixes" json:"prefixes,omitempty"`
+		Prefixes []PrefixKeepSettings `toml:"prefixes" json:"prefixes,omitzero"`
 		Records  *KeepSettings        `toml:"records" json:"records,omitempty"` // of jobs, before they move to the archive
 	} `toml:"retention" json:"retention"`
 
@@ -68,13 +67,13 @@ type PresetSettings struct {
 	Name        string   `toml:"name" json:"name"`
 	Description string   `toml:"description" json:"description"`
 	Price       int64    `toml:"price" json:"price"`
-	Concepts    []string `toml:"concepts" json:"concepts,omitempty"`
-	Protect     []string `toml:"protect" json:"protect,omitempty"`
+	Concepts    []string `toml:"concepts" json:"concepts,omitzero"`
+	Protect     []string `toml:"protect" json:"protect,omitzero"`
 	Queue       string   `toml:"queue" json:"queue,omitempty"`
 	Load        string   `toml:"load" json:"load,omitempty"`
 	Exec        string   `toml:"exec" json:"exec,omitempty"`
 
-	Templates []OutputTemplate `toml:"templates" json:"templates,omitempty"`
+	Templates []OutputTemplate `toml:"templates" json:"templates,omitzero"`
 }
 
 // KeepSettings are how long a job's objects, or its records, stay after its end, by how it ended.
@@ -136,6 +135,12 @@ type SettingsPage struct {
 	Next     string         `json:"next_cursor"` // empty at the end
 }
 
+// CheckedSettings are settings to be looked at.
+type CheckedSettings struct {
+	Settings Settings `json:"settings"`
+	Base     uint64   `json:"base"` // the version that they were made from; 0: whichever is in force
+}
+
 // SettingsCheck is what a deploy would change.
 type SettingsCheck struct {
 	Version uint64   `json:"version"` // in force
@@ -152,6 +157,12 @@ type Deployment struct {
 	Message string `json:"message" limit:"max=500"`
 }
 
+// DeployedSettings are settings to be put into force.
+type DeployedSettings struct {
+	Deployment
+	Settings Settings `json:"settings"`
+}
+
 // Deployed is the version in force after a deploy; not Changed: it was before.
 type Deployed struct {
 	Version uint64 `json:"version"`
@@ -165,48 +176,34 @@ type SettingsRollback struct {
 }
 
 // Settings reads the settings in force.
-func (o *Operator) Settings(ctx context.Context) (v SettingsVersion, err error) {
-	err = o.call(ctx, http.MethodGet, "/admin/settings", nil, &v)
-	return v, err
+func (o *Operator) Settings(ctx context.Context) (SettingsVersion, error) {
+	return get[SettingsVersion](ctx, o, "/admin/settings")
 }
 
 // SettingsOf reads one version.
-func (o *Operator) SettingsOf(ctx context.Context, version uint64) (v SettingsVersion, err error) {
-	err = o.call(ctx, http.MethodGet, fmt.Sprintf("/admin/settings/versions/%d", version), nil, &v)
-	return v, err
+func (o *Operator) SettingsOf(ctx context.Context, version uint64) (SettingsVersion, error) {
+	return get[SettingsVersion](ctx, o, fmt.Sprintf("/admin/settings/versions/%d", version))
 }
 
 // SettingsVersions lists versions, newest first, from a page's Next on.
-func (o *Operator) SettingsVersions(ctx context.Context, cursor string) (page SettingsPage, err error) {
-	err = o.list(ctx, "/admin/settings/versions", url.Values{}, cursor, &page)
-	return page, err
+func (o *Operator) SettingsVersions(ctx context.Context, cursor string) (SettingsPage, error) {
+	return get[SettingsPage](ctx, o, "/admin/settings/versions", "cursor", cursor)
 }
 
 // CheckSettings says what a deploy of s would change or be refused for. It needs to read only.
-func (o *Operator) CheckSettings(ctx context.Context, s Settings, base uint64) (c SettingsCheck, err error) {
-	body := struct {
-		Settings Settings `json:"settings"`
-		Base     uint64   `json:"base"`
-	}{s, base}
-	err = o.call(ctx, http.MethodPost, "/admin/settings/check", body, &c)
-	return c, err
+func (o *Operator) CheckSettings(ctx context.Context, s Settings, base uint64) (SettingsCheck, error) {
+	return write[SettingsCheck](ctx, o, http.MethodPost, "/admin/settings/check", CheckedSettings{s, base})
 }
 
 // Deploy puts s into force on all nodes.
-func (o *Operator) Deploy(ctx context.Context, s Settings, d Deployment) (done Deployed, err error) {
-	body := struct {
-		Deployment
-		Settings Settings `json:"settings"`
-	}{d, s}
-	err = o.call(ctx, http.MethodPost, "/admin/settings", body, &done)
-	return done, err
+func (o *Operator) Deploy(ctx context.Context, s Settings, d Deployment) (Deployed, error) {
+	return write[Deployed](ctx, o, http.MethodPost, "/admin/settings", DeployedSettings{d, s})
 }
 
 // Rollback puts the content of an older version into force, as a new one.
-func (o *Operator) Rollback(ctx context.Context, to uint64, d Deployment) (done Deployed, err error) {
+func (o *Operator) Rollback(ctx context.Context, to uint64, d Deployment) (Deployed, error) {
 	body := SettingsRollback{d, to}
-	err = o.call(ctx, http.MethodPost, "/admin/settings/rollback", body, &done)
-	return done, err
+	return write[Deployed](ctx, o, http.MethodPost, "/admin/settings/rollback", body)
 }
 
 // UserLine is a user in a list.
@@ -237,36 +234,14 @@ type UserQuery struct {
 }
 
 // Users lists users.
-func (o *Operator) Users(ctx context.Context, q UserQuery) (page UserPage, err error) {
-	query := url.Values{}
-	if q.Plan != "" {
-		query.Set("plan", q.Plan)
-	}
-	if q.Search != "" {
-		query.Set("search", q.Search)
-	}
-	if q.MinCredits != 0 {
-		query.Set("min_credits", strconv.FormatInt(q.MinCredits, 10))
-	}
-	err = o.list(ctx, "/admin/users", query, q.Cursor, &page)
-	return page, err
+func (o *Operator) Users(ctx context.Context, q UserQuery) (UserPage, error) {
+	return get[UserPage](ctx, o, "/admin/users", "plan", q.Plan, "search", q.Search, "cursor", q.Cursor,
+		"min_credits", valueIf(q.MinCredits != 0, q.MinCredits))
 }
 
 // Ledger reads a page of a user's ledger, newest first.
-func (o *Operator) Ledger(ctx context.Context, user, cursor string) (page BillingPage, err error) {
-	err = o.list(ctx, userPath(user), url.Values{}, cursor, &page)
-	return page, err
-}
-
-// list reads a page.
-func (o *Operator) list(ctx context.Context, path string, query url.Values, cursor string, page any) error {
-	if cursor != "" {
-		query.Set("cursor", cursor)
-	}
-	_, _, err := o.client.call(ctx, request{
-		method: http.MethodGet, path: path, query: query, token: o.client.cluster.AdminToken,
-	}, page)
-	return err
+func (o *Operator) Ledger(ctx context.Context, user, cursor string) (BillingPage, error) {
+	return get[BillingPage](ctx, o, userPath(user), "cursor", cursor)
 }
 
 // Webhook is where a webhook of the app's configuration stands.
@@ -336,30 +311,23 @@ type Redelivered struct {
 
 // Webhooks lists the webhooks, by name.
 func (o *Operator) Webhooks(ctx context.Context) ([]Webhook, error) {
-	var out WebhookList
-	err := o.call(ctx, http.MethodGet, "/admin/webhooks", nil, &out)
+	out, err := get[WebhookList](ctx, o, "/admin/webhooks")
 	return out.Webhooks, err
 }
 
 // Deliveries lists a webhook's events that have not arrived, of one status or of all, from a page's Next on.
-func (o *Operator) Deliveries(ctx context.Context, webhook, status, cursor string) (page DeliveryPage, err error) {
-	query := url.Values{}
-	if status != "" {
-		query.Set("status", status)
-	}
-	err = o.list(ctx, webhookPath(webhook)+"/deliveries", query, cursor, &page)
-	return page, err
+func (o *Operator) Deliveries(ctx context.Context, webhook, status, cursor string) (DeliveryPage, error) {
+	return get[DeliveryPage](ctx, o, webhookPath(webhook)+"/deliveries", "status", status, "cursor", cursor)
 }
 
 // Redeliver has a delivery tried now, one that was given up too.
 func (o *Operator) Redeliver(ctx context.Context, webhook, id string) error {
-	return o.call(ctx, http.MethodPost, webhookPath(webhook)+"/deliveries/"+url.PathEscape(id)+"/redeliver", nil, nil)
+	return do(ctx, o, http.MethodPost, webhookPath(webhook)+"/deliveries/"+url.PathEscape(id)+"/redeliver", nil)
 }
 
 // PingWebhook posts a ping to a webhook and says what came of it.
-func (o *Operator) PingWebhook(ctx context.Context, webhook string) (p Ping, err error) {
-	err = o.call(ctx, http.MethodPost, webhookPath(webhook)+"/test", nil, &p)
-	return p, err
+func (o *Operator) PingWebhook(ctx context.Context, webhook string) (Ping, error) {
+	return write[Ping](ctx, o, http.MethodPost, webhookPath(webhook)+"/test", nil)
 }
 
 func webhookPath(name string) string { return "/admin/webhooks/" + url.PathEscape(name) }

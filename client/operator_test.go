@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func write(t *testing.T, dir, name, text string) string {
+func writeFile(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -18,8 +18,8 @@ func write(t *testing.T, dir, name, text string) string {
 
 func TestLoadOperator(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "ca.crt", "PEM")
-	path := write(t, dir, "operator.toml", `
+	writeFile(t, dir, "ca.crt", "PEM")
+	path := writeFile(t, dir, "operator.toml", `
 endpoints = ["http://10.0.0.1:8080", "10.0.0.2:8080"]
 ca = "ca.crt"
 admin_token = "adm_x"
@@ -42,7 +42,7 @@ func TestLoadOperator_fromWindows(t *testing.T) {
 		wide = append(wide, c, 0)
 	}
 	for _, text := range []string{"\ufeff" + text, string(wide)} {
-		if c, err := LoadOperator(write(t, t.TempDir(), "operator.toml", text)); err != nil || len(c.Endpoints) != 1 {
+		if c, err := LoadOperator(writeFile(t, t.TempDir(), "operator.toml", text)); err != nil || len(c.Endpoints) != 1 {
 			t.Errorf("%.20q: %+v, %v", text, c, err)
 		}
 	}
@@ -59,7 +59,7 @@ func TestLoadOperator_SaysWhatIsWrong(t *testing.T) {
 		"lost CA":     {"endpoints = ['http://a:1']\nca = 'x'", "ca: open"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := LoadOperator(write(t, t.TempDir(), "operator.toml", tc.text))
+			_, err := LoadOperator(writeFile(t, t.TempDir(), "operator.toml", tc.text))
 			if err == nil || !strings.Contains(err.Error(), tc.says) {
 				t.Errorf("got %v, want it to say %q", err, tc.says)
 			}

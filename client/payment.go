@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 )
 
@@ -109,36 +108,20 @@ type Reconciled struct {
 
 // Checkout gives a page on which the user pays for a product.
 func (a *App) Checkout(ctx context.Context, r CheckoutRequest) (Checkout, error) {
-	var out Checkout
-	return out, a.write(ctx, http.MethodPost, "/payments/checkout", r, &out)
+	return write[Checkout](ctx, a, http.MethodPost, "/payments/checkout", r)
 }
 
 // Payments lists payments newest first: of a user, or of all with ""; open: those that are not booked, with what was not understood.
 func (o *Operator) Payments(ctx context.Context, user string, open bool, cursor string, limit int) (PaymentPage, error) {
-	q := url.Values{}
-	for name, value := range map[string]string{"user": user, "cursor": cursor} {
-		if value != "" {
-			q.Set(name, value)
-		}
-	}
-	if open {
-		q.Set("open", "true")
-	}
-	if limit > 0 {
-		q.Set("limit", strconv.Itoa(limit))
-	}
-	var out PaymentPage
-	return out, o.call(ctx, http.MethodGet, "/admin/payments?"+q.Encode(), nil, &out)
+	return get[PaymentPage](ctx, o, "/admin/payments", "user", user, "cursor", cursor, "open", valueIf(open, true), "limit", valueIf(limit > 0, limit))
 }
 
 // MendPayment books a payment that could not be booked.
 func (o *Operator) MendPayment(ctx context.Context, provider, id string, m PaymentMend) (Payment, error) {
-	var out Payment
-	return out, o.call(ctx, http.MethodPost, "/admin/payments/"+url.PathEscape(provider)+"/"+url.PathEscape(id)+"/mend", m, &out)
+	return write[Payment](ctx, o, http.MethodPost, "/admin/payments/"+url.PathEscape(provider)+"/"+url.PathEscape(id)+"/mend", m)
 }
 
 // Reconcile has Stripe asked for what was paid since a time, and what is missing booked.
 func (o *Operator) Reconcile(ctx context.Context, r ReconcileRequest) (Reconciled, error) {
-	var out Reconciled
-	return out, o.call(ctx, http.MethodPost, "/admin/payments/reconcile", r, &out)
+	return write[Reconciled](ctx, o, http.MethodPost, "/admin/payments/reconcile", r)
 }

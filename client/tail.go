@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/url"
 	"strconv"
@@ -50,56 +49,29 @@ type TailQuery struct {
 	Statuses, Events  []string
 }
 
-func (q TailQuery) values() url.Values {
-	v := url.Values{}
-	for key, value := range map[string]string{
-		"from": q.From, "job": q.Job, "user": q.User, "worker": q.Worker,
-		"status": strings.Join(q.Statuses, ","), "event": strings.Join(q.Events, ","),
-	} {
-		if value != "" {
-			v.Set(key, value)
-		}
-	}
-	return v
-}
-
 // Tail yields every change, in the order of the log, until ctx ends. A cut stream is taken up on another node behind the last
 // change: none is left out and none told twice. An error is yielded once, as the last element: a refusal, the context's end, or
 // no node served for as long as [Cluster.Patience].
 func (o *Operator) Tail(ctx context.Context, q TailQuery) iter.Seq2[Change, error] {
+	query := queryOf("from", q.From, "job", q.Job, "user", q.User, "worker", q.Worker,
+		"status", strings.Join(q.Statuses, ","), "event", strings.Join(q.Events, ","))
 	return func(yield func(Change, error) bool) {
-		s := sse{client: o.client, path: "/admin/tail", query: q.values()}
-		pace := fullJitter()
-		for {
-			before := s.last
-			stopped := false
-			err := s.open(ctx, o.client.nodes.round, func(m message) error {
-				if m.event != "change" {
-					return nil
-				}
-				var c Change
-				if err := json.Unmarshal(m.data, &c); err != nil {
-					return errFinal{fmt.Errorf("a change does not decode: %w", err)}
-				}
-				if stopped = !yield(c, nil); stopped {
-					return errStopped
-				}
+		s := eventSource{client: o.client, path: "/admin/tail", query: query, token: o.token}
+		take := func(e Event) error {
+			if e.Type != "change" {
 				return nil
-			})
-			switch {
-			case stopped:
-				return
-			case err != nil:
-				yield(Change{}, err)
-				return
-			case s.last != before:
-				pace.Reset()
-				continue
 			}
-			select { // nothing came: do not open streams as fast as they end
-			case <-time.After(pace.NextBackOff()):
-			case <-ctx.Done():
+			var c Change
+			if err := json.Unmarshal(e.Data, &c); err != nil {
+				return fmt.Errorf("a change does not decode: %w", err)
 			}
+			if !yield(c, nil) {
+				return errStopped
+			}
+			return nil
+		}
+		if err := s.follow(ctx, take, func(bool) error { return nil }); !errors.Is(err, errStopped) {
+			yield(Change{}, err)
 		}
 	}
 }
@@ -152,34 +124,27 @@ func (o *Operator) Requests(ctx context.Context, rate int, show func(ShownReques
 }
 
 func (o *Operator) requestsOf(ctx context.Context, node *url.URL, rate int, show func(ShownRequest), gone func(error)) error {
-	s := sse{client: o.client, path: "/admin/requests", query: url.Values{"rate": {strconv.Itoa(rate)}}}
+	s := eventSource{client: o.client, path: "/admin/requests", query: queryOf("rate", strconv.Itoa(rate)), token: o.token}
 	pace := fullJitter()
 	for away := false; ctx.Err() == nil; {
-		err := s.follow(ctx, ctx, node, func(m message) error {
+		_, err := s.connect(ctx, ctx, node, func(e Event) error {
 			if away {
 				away = false
 				gone(nil)
 				pace.Reset()
 			}
-			var r ShownRequest
-			switch m.event {
-			case "request":
-				if err := json.Unmarshal(m.data, &r); err != nil {
-					return errFinal{fmt.Errorf("a request does not decode: %w", err)}
-				}
-			case "left_out":
-				var left struct {
-					Node  string
-					Count int
-				}
-				if err := json.Unmarshal(m.data, &left); err != nil {
-					return errFinal{fmt.Errorf("a count does not decode: %w", err)}
-				}
-				r.Node, r.LeftOut = left.Node, left.Count
-			default:
+			if e.Type != "request" && e.Type != "left_out" {
 				return nil
 			}
-			show(r)
+			var r struct {
+				ShownRequest
+				Count int // of left_out, which has a node beside it
+			}
+			if err := json.Unmarshal(e.Data, &r); err != nil {
+				return fmt.Errorf("an event of type %s does not decode: %w", e.Type, err)
+			}
+			r.LeftOut = r.Count
+			show(r.ShownRequest)
 			return nil
 		})
 		if final := (errFinal{}); errors.As(err, &final) {
@@ -189,64 +154,9 @@ func (o *Operator) requestsOf(ctx context.Context, node *url.URL, rate int, show
 			away = true
 			gone(errors.Join(err, errCut))
 		}
-		select {
-		case <-time.After(pace.NextBackOff()):
-		case <-ctx.Done():
-		}
+		sleep(ctx, pace.NextBackOff())
 	}
 	return nil
 }
 
-var (
-	errStopped = errors.New("nobody wants more")
-	errCut     = errors.New("the stream was cut")
-)
-
-// message is one Server-Sent Event.
-type message struct {
-	event string
-	data  []byte
-}
-
-// sse is an operator's stream of Server-Sent Events over whatever connections it takes.
-type sse struct {
-	client *Client
-	path   string
-	query  url.Values
-	last   string // the id to go on behind
-}
-
-// open follows the stream at whichever node gives it. The error is of opening, or what take returned; nil: the stream ended.
-func (s *sse) open(ctx context.Context, round func() []*url.URL, take func(message) error) error {
-	return s.client.persist(ctx, "GET "+s.path, 0, round, func(opening context.Context, node *url.URL) error {
-		err := s.follow(ctx, opening, node, take)
-		if err == nil {
-			s.client.nodes.leave(node) // it is shutting down, or the connection broke
-		}
-		return err
-	})
-}
-
-// follow opens the stream at a node, while opening lasts, and hands its messages to take until it ends.
-func (s *sse) follow(ctx, opening context.Context, node *url.URL, take func(message) error) error {
-	path := s.path + "?" + s.query.Encode()
-	return s.client.eventStream(ctx, opening, node, path, s.client.cluster.AdminToken, s.last, func(r io.Reader) error {
-		var stop error
-		err := readEvents(r, s.last, func(id, event string, data []byte) bool {
-			if data != nil {
-				stop = take(message{event, data})
-			}
-			if stop == nil {
-				s.last = id
-			}
-			return stop == nil
-		})
-		if stop != nil {
-			return errFinal{stop}
-		}
-		if errors.As(err, new(errFinal)) {
-			return err
-		}
-		return nil
-	})
-}
+var errCut = errors.New("the stream was cut")

@@ -128,9 +128,9 @@ func TestSpool_Left(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(t, s.dir, "l3.json.tmp", `{"lease_id":"l3","resu`)
-	write(t, s.dir, "l4.json", `{"lease_id":"l4","resu`)
-	write(t, s.dir, "l5.json", `{"lease_id":"l6"}`)
+	writeFile(t, s.dir, "l3.json.tmp", `{"lease_id":"l3","resu`)
+	writeFile(t, s.dir, "l4.json", `{"lease_id":"l4","resu`)
+	writeFile(t, s.dir, "l5.json", `{"lease_id":"l6"}`)
 	all, err := s.left()
 	if len(all) != 2 || all[0].Lease != "l/../1" || all[1].Results[0].Idx != 3 {
 		t.Errorf("read %+v", all)
