@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
@@ -15,33 +15,29 @@ import (
 )
 
 var accountRoutes = []route{
-	on("GET", "/me", user, 200, (*Server).me, &spec{
-		id: "me", summary: "The caller's account", reads: true,
+	onView("GET", "/me", user, 200, (*Server).me, &spec{
+		id: "me", summary: "The caller's account",
 		answer: `{"user_id": "u_a2b3c4d5e6f7g2h3i4j5", "plan": "free", "credits": 7, "rule_slots": 1, "concurrent_jobs": 1,
 			"limits": {"max_concurrency": 1, "max_rule_slots": 2, "max_items": 10}}`,
 	}),
-	on("GET", "/me/billing", user, 200, (*Server).billing, &spec{
-		id: "billing", summary: "The caller's ledger", reads: true,
+	onView("GET", "/me/billing", user, 200, (*Server).billing, &spec{
+		id: "billing", summary: "The caller's ledger",
 		about: "Newest first, bookings that have left the state for the archive included. When the archive's file cannot be read" +
 			" a page ends before it, with a `next_cursor`, and the next one is 503 UNAVAILABLE.",
 		answer: `{"events": [{"id": "l_2a-1", "type": "debit", "amount": -3, "balance": 7, "ref": "j_a2b3c4d5e6f7g2h3i4j5",
 			"created_at": "2025-01-02T03:04:05.678Z"}], "next_cursor": null}`,
 	}),
-	on("GET", "/presets", user, 200, (*Server).listPresets, &spec{
-		id: "listPresets", summary: "What kinds of picture there are", reads: true,
+	onView("GET", "/presets", user, 200, (*Server).listPresets, &spec{
+		id: "listPresets", summary: "What kinds of picture there are",
 		answer: `[{"id": "interior", "name": "건축/인테리어", "description": "Rooms and buildings", "concept_count": 12}]`,
 	}),
-	on("GET", "/presets/{id}", user, 200, (*Server).showPreset, &spec{
-		id: "showPreset", summary: "What can be changed in a kind of picture", reads: true,
+	onView("GET", "/presets/{id}", user, 200, (*Server).showPreset, &spec{
+		id: "showPreset", summary: "What can be changed in a kind of picture",
 	}),
 }
 
 // me shows the caller's account.
-func (s *Server) me(c *call, _ nothing) (client.Me, error) {
-	v, err := c.view()
-	if err != nil {
-		return client.Me{}, err
-	}
+func (s *Server) me(c *call, v *fsm.View, _ nothing) (client.Me, error) {
 	return accountOf(v, c.account), nil
 }
 
@@ -60,11 +56,7 @@ func accountOf(v *fsm.View, u fsm.User) client.Me {
 }
 
 // billing lists the caller's ledger, newest first.
-func (s *Server) billing(c *call, in page) (out paged[client.BillingPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) billing(c *call, v *fsm.View, in page) (out paged[client.BillingPage], err error) {
 	out.List, out.Next, err = s.ledgerOf(v, c.account.ID, in)
 	return out, c.hushed(err)
 }
@@ -160,25 +152,16 @@ func notOurs(name string) error {
 func cursorText(m fsm.Mark) string { return fmt.Sprintf("%x-%x", m.Index, m.Ordinal) }
 
 // cursorAt is cursorText as pages have it.
-func cursorAt(m fsm.Mark) *string {
-	text := cursorText(m)
-	return &text
-}
+func cursorAt(m fsm.Mark) *string { return new(cursorText(m)) }
 
 func parseCursor(text string) (fsm.Mark, bool) {
-	index, ordinal, ok := strings.Cut(text, "-")
-	i, err1 := strconv.ParseUint(index, 16, 64)
-	o, err2 := strconv.ParseUint(ordinal, 16, 32)
-	m := fsm.Mark{Index: i, Ordinal: uint32(o)}
-	return m, ok && err1 == nil && err2 == nil && m != (fsm.Mark{})
+	index, ordinal, err := parseToken(text)
+	m := fsm.Mark{Index: index, Ordinal: uint32(ordinal)}
+	return m, err == nil && ordinal <= math.MaxUint32 && m != (fsm.Mark{})
 }
 
 // listPresets lists what kinds of picture there are.
-func (s *Server) listPresets(c *call, _ nothing) ([]client.PresetSummary, error) {
-	v, err := c.view()
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) listPresets(c *call, v *fsm.View, _ nothing) ([]client.PresetSummary, error) {
 	presets := v.Settings().Presets
 	out := []client.PresetSummary{}
 	for _, id := range slices.Sorted(maps.Keys(presets)) {
@@ -189,18 +172,10 @@ func (s *Server) listPresets(c *call, _ nothing) ([]client.PresetSummary, error)
 }
 
 // showPreset shows what can be changed in a kind of picture.
-func (s *Server) showPreset(c *call, in at[string]) (out client.Preset, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) showPreset(c *call, v *fsm.View, in at[string]) (out client.Preset, err error) {
 	p, ok := v.Preset(in.ID)
 	if !ok {
 		return out, fsm.Refuse(fsm.NotFound, "no preset %q", in.ID)
 	}
-	out = client.Preset{ID: p.ID, Name: p.Name, Concepts: p.Concepts, ProtectDefaults: p.Protect}
-	for _, t := range p.Templates {
-		out.OutputTemplates = append(out.OutputTemplates, client.OutputTemplate(t))
-	}
-	return out, nil
+	return client.Preset{ID: p.ID, Name: p.Name, Concepts: p.Concepts, ProtectDefaults: p.Protect, OutputTemplates: mapped(p.Templates, templateOf)}, nil
 }

@@ -141,8 +141,7 @@ func (c *call) download(user string) error {
 	if err != nil {
 		return fsm.Refuse(fsm.Unavailable, "this node cannot read the file at the moment; try again, or ask another node")
 	}
-	h.SetContentType(mediaZip)
-	h.Set(fasthttp.HeaderCacheControl, "no-store")
+	c.streams(mediaZip)
 	h.Set(fasthttp.HeaderContentDisposition, file.Headers["Content-Disposition"])
 	c.http.SetBodyStream(longBody{body, c.http.Conn()}, int(file.Size))
 	return nil

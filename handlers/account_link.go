@@ -126,7 +126,7 @@ func (s *Server) adminLink(c *call, in with[userID, client.NewLink]) (out client
 		return out, invalid("provider", "there is no [sign_in.%s] in the configuration", in.Body.Provider)
 	}
 	who := fsm.Identity{Provider: in.Body.Provider, Issuer: p.Issuer, Subject: in.Body.Subject}
-	return answerUser(c)(apply(c, fsm.LinkUser{User: string(in.ID), Identity: who}))
+	return c.answerUser(apply(c, fsm.LinkUser{User: string(in.ID), Identity: who}))
 }
 
 type userLink struct {
@@ -135,11 +135,11 @@ type userLink struct {
 }
 
 func (s *Server) adminUnlink(c *call, in userLink) (client.UserState, error) {
-	return answerUser(c)(apply(c, fsm.UnlinkUser{User: string(in.ID), Provider: clip(in.Provider)}))
+	return c.answerUser(apply(c, fsm.UnlinkUser{User: string(in.ID), Provider: clip(in.Provider)}))
 }
 
 func (s *Server) adminMerge(c *call, in with[userID, client.UserMerge]) (client.UserState, error) {
-	return answerUser(c)(apply(c, fsm.MergeUsers{User: string(in.ID), Into: in.Body.Into}))
+	return c.answerUser(apply(c, fsm.MergeUsers{User: string(in.ID), Into: in.Body.Into}))
 }
 
 // withAliases merges a list of an account with those of its aliases. Each is newest first, and so is the result.

@@ -13,8 +13,8 @@ import (
 )
 
 var auditRoutes = []route{
-	on("GET", "/admin/audit", adminRead, 200, (*Server).adminAudit, &spec{
-		id: "adminAudit", summary: "What operators did and were refused", reads: true,
+	onView("GET", "/admin/audit", adminRead, 200, (*Server).adminAudit, &spec{
+		id: "adminAudit", summary: "What operators did and were refused",
 		about: "Newest first. Rows are kept for 400 days.",
 		answer: `{"rows": [{"id": "a_2f-1", "at": "2025-01-02T03:04:05.678Z", "who": "ci", "action": "GrantCredits",
 			"subject": "u_a2b3c4d5e6f7g2h3i4j5", "detail": "+100: order 4711", "code": "",
@@ -40,23 +40,11 @@ func (m *auditMark) parse(text string) error {
 	return nil
 }
 
-// moment is a time in a query.
-type moment time.Time
-
-func (m *moment) parse(text string) error {
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return invalid("since", "must be a time as in 2026-01-02T15:04:05Z")
-	}
-	*m = moment(at)
-	return nil
-}
-
 type auditOf struct {
 	page
 	After auditMark `query:"after" doc:"an id: oldest first from behind it; 0 is before all"`
 	Who   string    `query:"who" doc:"a token's name"`
-	Since moment    `query:"since" doc:"a time (RFC 3339)"`
+	Since time.Time `query:"since" doc:"a time (RFC 3339)"`
 
 	Search string `query:"search" doc:"only those with this in who, what, to whom or the detail"`
 }
@@ -64,11 +52,7 @@ type auditOf struct {
 // adminAudit lists the audit log: newest first from ?cursor= on, or with
 // ?after= oldest first from behind an id on ("0" is before all), for whoever
 // follows or exports it. ?who=, ?since= and ?search= choose.
-func (s *Server) adminAudit(c *call, in auditOf) (out paged[client.AuditPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminAudit(c *call, v *fsm.View, in auditOf) (out paged[client.AuditPage], err error) {
 	rows := v.Audit(in.before())
 	switch {
 	case in.Who != "" && in.After.given:
@@ -96,7 +80,7 @@ func (q *auditOf) has(a fsm.Audited) bool {
 func auditRows(rows iter.Seq[fsm.Audited], in auditOf) (out []client.AuditRow, next *string) {
 	skipped := 0
 	for a := range rows {
-		if time.Unix(0, a.At).Before(time.Time(in.Since)) {
+		if time.Unix(0, a.At).Before(in.Since) {
 			if in.After.given {
 				continue
 			}
@@ -104,14 +88,12 @@ func auditRows(rows iter.Seq[fsm.Audited], in auditOf) (out []client.AuditRow, n
 		}
 		if !in.has(a) {
 			if skipped++; in.Search != "" && skipped == maxSkipped {
-				text := cursorText(fsm.Mark{Index: a.Index, Ordinal: a.Ordinal})
-				return out, &text
+				return out, new(cursorText(fsm.Mark{Index: a.Index, Ordinal: a.Ordinal}))
 			}
 			continue
 		}
 		if len(out) == in.most() {
-			text := strings.TrimPrefix(out[len(out)-1].ID, "a_")
-			return out, &text
+			return out, new(strings.TrimPrefix(out[len(out)-1].ID, "a_"))
 		}
 		out = append(out, client.AuditRow{
 			ID: "a_" + cursorText(fsm.Mark{Index: a.Index, Ordinal: a.Ordinal}), At: stamp(a.At),

@@ -4,14 +4,15 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/go-json-experiment/json"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/history"
+	"github.com/akfldk1028/stoker/node"
 )
 
 var historyRoutes = []route{
@@ -23,19 +24,8 @@ var historyRoutes = []route{
 	}),
 }
 
-// historySpan is which samples are asked for.
-type historySpan bool
-
-func (s *historySpan) parse(text string) error {
-	if text != "1h" && text != "24h" {
-		return invalid("for", "must be 1h or 24h")
-	}
-	*s = text == "24h"
-	return nil
-}
-
 type historyOf struct {
-	Day historySpan `query:"for" schema:"string" doc:"1h, in steps of 10 s, or 24h, in steps of 5 minutes"`
+	For string `query:"for" doc:"1h, in steps of 10 s, or 24h, in steps of 5 minutes"`
 }
 
 // pathHistory is where a node shows the others what it has kept.
@@ -68,69 +58,66 @@ func (s *Server) serveHistory(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// historyFrom asks one member.
-func (s *Server) historyFrom(ctx context.Context, member string, day bool) (samples []history.Sample, err error) {
-	path := pathHistory
-	if day {
-		path += "?" + url.Values{"day": {""}}.Encode()
+// askPatience bounds how long a member is waited for: what the others say is worth showing without it.
+const askPatience = time.Second
+
+// askMembers posts to a path of all other members at once. It returns their answers, and the sorted ids of those that gave none.
+func askMembers[T any](ctx context.Context, n *node.Node, path string) (answers []T, missing []string) {
+	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	defer cancel()
+	var all sync.WaitGroup
+	var mu sync.Mutex
+	for _, m := range n.Members() {
+		if m.ID == n.ID() {
+			continue
+		}
+		all.Go(func() {
+			var answer T
+			err := askMember(ctx, n, m.ID, path, &answer)
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				missing = append(missing, m.ID)
+			} else {
+				answers = append(answers, answer)
+			}
+		})
 	}
+	all.Wait()
+	slices.Sort(missing)
+	return answers, missing
+}
+
+func askMember(ctx context.Context, n *node.Node, member, path string, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	res, err := s.node.Call(ctx, member, req)
+	res, err := n.Call(ctx, member, req)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer res.Body.Close()
-	return samples, json.UnmarshalRead(io.LimitReader(res.Body, 4<<20), &samples)
+	return json.UnmarshalRead(io.LimitReader(res.Body, 4<<20), answer)
 }
 
 // adminHistory adds up what the nodes have kept.
 func (s *Server) adminHistory(c *call, in historyOf) (out client.ClusterHistory, err error) {
-	ctx, cancel := context.WithTimeout(c, askUses)
-	defer cancel()
-	type answer struct {
-		member  string
-		samples []history.Sample
-		err     error
+	path, step, day := pathHistory, history.HourStep, in.For == "24h"
+	if day {
+		path, step = path+"?day=", history.DayStep
+	} else if in.For != "" && in.For != "1h" {
+		return out, invalid("for", "must be 1h or 24h")
 	}
-	answers := make(chan answer)
-	asked := 0
-	for _, m := range s.node.Members() {
-		if m.ID != s.node.ID() {
-			asked++
-			go func() {
-				samples, err := s.historyFrom(ctx, m.ID, bool(in.Day))
-				answers <- answer{m.ID, samples, err}
-			}()
-		}
-	}
+	others, missing := askMembers[[]history.Sample](c, s.node, path)
 	at := map[int64]history.Sample{}
-	take := func(samples []history.Sample) {
-		for _, sample := range samples {
-			all, known := at[sample.At]
-			if !known {
-				all = history.Sample{At: sample.At}
-			}
-			all.Add(sample, true)
-			at[sample.At] = all
-		}
+	for _, sample := range append(slices.Concat(others...), s.cfg.History.Samples(day)...) {
+		all := at[sample.At]
+		all.At = sample.At
+		all.Add(sample, true)
+		at[sample.At] = all
 	}
-	take(s.cfg.History.Samples(bool(in.Day)))
-	for range asked {
-		a := <-answers
-		take(a.samples)
-		if a.err != nil {
-			out.Missing = append(out.Missing, a.member)
-		}
-	}
-	slices.Sort(out.Missing)
-	step := history.HourStep
-	if in.Day {
-		step = history.DayStep
-	}
-	out.StepS = int(step / time.Second)
+	out.StepS, out.Missing = int(step/time.Second), missing
 	for _, when := range sortedKeys(at) {
 		sample := at[when]
 		p := client.HistoryPoint{
@@ -139,8 +126,7 @@ func (s *Server) adminHistory(c *call, in historyOf) (out client.ClusterHistory,
 		}
 		if half, ok := sample.Commit(0.5); ok {
 			most, _ := sample.Commit(0.99)
-			half, most = half*1000, most*1000
-			p.CommitP50MS, p.CommitP99MS = &half, &most
+			p.CommitP50MS, p.CommitP99MS = new(half*1000), new(most*1000)
 		}
 		out.Points = append(out.Points, p)
 	}

@@ -40,8 +40,8 @@ var adminJobRoutes = []route{
 			"at": "2025-01-02T03:04:05.678Z", "item": null, "from": "", "to": "created", "by": "user u_a2b3c4d5e6f7g2h3i4j5",
 			"detail": "2 items of interior, 2 credits", "event": "job.created", "amount": 0, "balance": 0}], "leases": []}`,
 	}),
-	on("GET", "/admin/jobs/{id}/why", adminRead, 200, (*Server).adminJobWhy, &spec{
-		id: "adminJobWhy", summary: "What a job waits for", reads: true,
+	onView("GET", "/admin/jobs/{id}/why", adminRead, 200, (*Server).adminJobWhy, &spec{
+		id: "adminJobWhy", summary: "What a job waits for",
 		answer: `{"job_id": "j_a2b3c4d5e6f7g2h3i4j5", "status": "queued", "position": 13, "eta_s": 11,
 			"reason": "it waits for its turn", "ahead": 12, "leases": [], "next_timer": "2025-01-03T03:04:05.678Z"}`,
 	}),
@@ -89,7 +89,11 @@ func (q *anybodysJobs) has(v *fsm.View, j fsm.Job) bool {
 		return true
 	}
 	if j.Failed > 0 {
-		for e := range few(v.Errors(j.ID)) {
+		n := 0
+		for e := range v.Errors(j.ID) {
+			if n++; n > fewErrors {
+				break
+			}
 			if strings.Contains(strings.ToLower(e.String()), text) {
 				return true
 			}
@@ -98,17 +102,8 @@ func (q *anybodysJobs) has(v *fsm.View, j fsm.Job) bool {
 	return false
 }
 
-// few are the first of a job's errors. A job may have ten thousand, mostly the same.
-func few(all iter.Seq[fsm.Text]) iter.Seq[fsm.Text] {
-	return func(yield func(fsm.Text) bool) {
-		n := 0
-		for e := range all {
-			if n++; n > 20 || !yield(e) {
-				return
-			}
-		}
-	}
-}
+// fewErrors is how many of a job's errors are searched. A job may have ten thousand, mostly the same.
+const fewErrors = 20
 
 // glance adds to a job's line what tells it from others at a glance: its first result, and what went wrong first.
 func (l links) glance(v *fsm.View, j fsm.Job, line client.JobLine) client.JobLine {
@@ -155,7 +150,7 @@ func (s *Server) adminJobs(c *call, in anybodysJobs) (out paged[client.JobLines]
 			out.Next = cursorAt(last)
 			break
 		}
-		last = fsm.Mark{Index: j.Index, Ordinal: j.Ordinal}
+		last = j.Mark()
 		if !in.has(v, j) {
 			skipped++
 			continue
@@ -227,11 +222,7 @@ func (s *Server) adminJobLog(c *call, in at[jobID]) (out client.JobLog, err erro
 const heardWait = time.Second
 
 // adminJobWhy says what a job waits for.
-func (s *Server) adminJobWhy(c *call, in at[jobID]) (out client.Explanation, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminJobWhy(c *call, v *fsm.View, in at[jobID]) (out client.Explanation, err error) {
 	e, ok := v.Explain(string(in.ID))
 	if !ok {
 		return out, noJob(string(in.ID))
@@ -261,11 +252,7 @@ func timerOf(v *fsm.View, e fsm.Explanation) *time.Time {
 	if e.Retry != 0 && (due == 0 || e.Retry < due) {
 		due = e.Retry
 	}
-	if due == 0 {
-		return nil
-	}
-	at := stamp(v.Wall() + due - v.Clock())
-	return &at
+	return stampOrNone(v.WallAt(due))
 }
 
 // adminCancelJob ends anybody's job at once and refunds what was not done.

@@ -82,8 +82,8 @@ var memberRoutes = []route{
 		example: `{"remove_dead_after_s": 600}`,
 		answer:  `{"remove_dead_after_s": 600}`,
 	}),
-	on("GET", "/admin/join-tokens", adminRead, 200, (*Server).adminJoinTokens, &spec{
-		id: "adminJoinTokens", summary: "Join tokens that have not expired, without their secrets, which nobody has", reads: true,
+	onView("GET", "/admin/join-tokens", adminRead, 200, (*Server).adminJoinTokens, &spec{
+		id: "adminJoinTokens", summary: "Join tokens that have not expired, without their secrets, which nobody has",
 		answer: `{"join_tokens": [{"id": "jt_k3x7c2v5n6", "for": "n4", "note": "the new VM", "created_by": "admin first admin",
 			"created_at": "2025-01-02T03:04:05.678Z", "expires_at": "2025-01-02T04:04:05.678Z", "used_by": ""}]}`,
 	}),
@@ -115,9 +115,7 @@ func (s *Server) adminMembers(*call, nothing) (client.Members, error) {
 		Healthy: pilot.Healthy, Voters: pilot.Voters, Alive: pilot.Alive, Quorum: pilot.Quorum, Tolerance: pilot.Tolerance,
 		Failed: pilot.Failed, Behind: pilot.Behind, Learners: pilot.Learners, RemoveDeadAfterS: int64(pilot.RemoveDeadAfter / time.Second),
 	}}
-	for _, m := range n.Members {
-		out.Members = append(out.Members, memberOf(m))
-	}
+	out.Members = mapped(n.Members, memberOf)
 	return out, nil
 }
 
@@ -191,11 +189,7 @@ func joinTokenOf(v *fsm.View, t fsm.JoinToken) client.JoinToken {
 }
 
 // adminJoinTokens lists those that have not expired.
-func (s *Server) adminJoinTokens(c *call, _ nothing) (out client.JoinTokenList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminJoinTokens(c *call, v *fsm.View, _ nothing) (out client.JoinTokenList, err error) {
 	for _, t := range v.JoinTokens() {
 		out.JoinTokens = append(out.JoinTokens, joinTokenOf(v, t))
 	}
@@ -261,9 +255,7 @@ func (s *Server) status(ctx context.Context, v *fsm.View) client.ClusterStatus {
 	if sizes := archive.SizesOf(v); sizes.Segments > 0 {
 		out.Archive = (*client.ArchiveSizes)(&sizes)
 	}
-	for _, m := range n.Members {
-		out.Members = append(out.Members, memberOf(m))
-	}
+	out.Members = mapped(n.Members, memberOf)
 	out.Problems = s.problems(v, out)
 	return out
 }
@@ -319,23 +311,12 @@ func alarmOf(a fsm.Alarm) client.Alarm {
 }
 
 type verifying struct {
-	Scrub yes `query:"scrub" schema:"string" doc:"true: every node reads all its rows first"`
-}
-
-// yes is true or false in a query.
-type yes bool
-
-func (y *yes) parse(text string) error {
-	if text != "true" && text != "false" {
-		return invalid("scrub", "must be true or false")
-	}
-	*y = text == "true"
-	return nil
+	Scrub bool `query:"scrub" schema:"string" doc:"true: every node reads all its rows first"`
 }
 
 // adminVerify has every node show its hashes and, with ?scrub=true, read its rows.
 func (s *Server) adminVerify(c *call, in verifying) (client.Verification, error) {
-	v := s.node.Verify(c, bool(in.Scrub))
+	v := s.node.Verify(c, in.Scrub)
 	out := client.Verification{At: v.At, Majority: v.Majority, Odd: v.Odd, First: v.First, LastEqual: v.LastEqual, Unclear: v.Unclear}
 	for _, n := range v.Nodes {
 		read := client.Scrub{Index: n.Scrub.Index, Rows: n.Scrub.Rows, TookNS: n.Scrub.Took, Wrong: n.Scrub.Wrong}
@@ -347,9 +328,7 @@ func (s *Server) adminVerify(c *call, in verifying) (client.Verification, error)
 	for _, e := range v.Entries {
 		out.Entries = append(out.Entries, client.LogEntry(e))
 	}
-	for _, a := range v.Alarms {
-		out.Alarms = append(out.Alarms, alarmOf(a))
-	}
+	out.Alarms = mapped(v.Alarms, alarmOf)
 	return out, nil
 }
 

@@ -11,30 +11,28 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/backup"
 	"github.com/akfldk1028/stoker/internal/objects"
 )
 
+const exampleDisks = `{"replicas": 0, "nodes": [{"id": "n1", "blobs": 120, "bytes": 254000000, "unreferenced": 2, "missing": 0,
+	"rotten": 0, "lost": 0, "lost_keys": [], "disk_free": 80000000000, "limit": 0, "room": 79000000000,
+	"walked": "2025-01-02T03:00:00Z", "scrub": {"began": "2025-01-01T03:00:00Z", "ended": "2025-01-01T05:00:00Z",
+	"read": 254000000, "bad": 0}}]}`
+
 var objectRoutes = []route{
 	on("GET", "/admin/objects", adminRead, 200, (*Server).adminObjects, &spec{
 		id: "adminObjects", summary: "How the objects' files are on each node",
-		about: "Every node is asked; one that does not answer has an error. Nothing is waited for longer than 3 s.",
-		answer: `{"replicas": 0, "nodes": [{"id": "n1", "blobs": 120, "bytes": 254000000, "unreferenced": 2, "missing": 0,
-			"rotten": 0, "lost": 0, "lost_keys": [], "disk_free": 80000000000, "limit": 0, "room": 79000000000,
-			"walked": "2025-01-02T03:00:00Z", "scrub": {"began": "2025-01-01T03:00:00Z", "ended": "2025-01-01T05:00:00Z",
-			"read": 254000000, "bad": 0}}]}`,
+		about:  "Every node is asked; one that does not answer has an error. Nothing is waited for longer than 3 s.",
+		answer: exampleDisks,
 	}),
 	on("POST", "/admin/objects/scrub", adminOperate, 200, (*Server).adminScrubObjects, &spec{
 		id: "adminScrubObjects", summary: "Have every node read all its files again now", keyed: true,
 		about: "What is damaged is set aside and pulled from another node. The answer does not wait for the end; GET " +
 			"/admin/objects shows how far it is.",
-		answer: `{"replicas": 0, "nodes": [{"id": "n1", "blobs": 120, "bytes": 254000000, "unreferenced": 2, "missing": 0,
-			"rotten": 0, "lost": 0, "lost_keys": [], "disk_free": 80000000000, "limit": 0, "room": 79000000000,
-			"walked": "2025-01-02T03:00:00Z", "scrub": {"began": "2025-01-01T03:00:00Z", "ended": "2025-01-01T05:00:00Z",
-			"read": 254000000, "bad": 0}}]}`,
+		answer: exampleDisks,
 	}),
 }
 
@@ -64,8 +62,8 @@ var backupRoutes = []route{
 		returns: "The archive",
 		media:   "application/x-tar",
 	}),
-	on("GET", "/admin/backups", adminRead, 200, (*Server).adminBackups, &spec{
-		id: "adminBackups", summary: "Backups that the schedule made, and how the cluster's epochs began", reads: true,
+	onView("GET", "/admin/backups", adminRead, 200, (*Server).adminBackups, &spec{
+		id: "adminBackups", summary: "Backups that the schedule made, and how the cluster's epochs began",
 		returns: "Newest first",
 		answer: `{"schedule": "every 6h", "last_success_age_s": 5220.4, "backups": [{"id": "bk_48213_1",
 			"at": "2025-01-02T03:04:05.678Z", "took_s": 12.5, "node": "n2", "place": "s3://backups/stoker",
@@ -98,9 +96,7 @@ func (s *Server) adminBackup(c *call, in backupOf) (none sent, err error) {
 	}
 	c.token = tokenText(pinned.Manifest.Epoch, pinned.Manifest.Index)
 	h := &c.http.Response.Header
-	c.http.SetStatusCode(fasthttp.StatusOK)
-	c.http.SetContentType("application/x-tar")
-	h.Set(fasthttp.HeaderCacheControl, "no-store")
+	c.streams("application/x-tar")
 	h.Set("Content-Disposition", `attachment; filename="`+backup.FileName(pinned.Manifest.CreatedAt)+`"`)
 	h.Set(headerBackupBytes, strconv.FormatInt(pinned.Size(), 10))
 	c.http.SetBodyStream(&archiveBody{pinned: pinned, ctx: s.parked, conn: c.http.Conn(), log: s.log, request: c.id}, -1)
@@ -126,19 +122,15 @@ func (*archiveBody) Read([]byte) (int, error) { return 0, errors.ErrUnsupported 
 // WriteTo gives the other side time anew for each piece. When it fails the connection is closed, and the reader has no end.
 func (b *archiveBody) WriteTo(w io.Writer) (int64, error) {
 	out := &pieces{conn: b.conn, w: w}
-	err := b.writeTo(out)
+	whole := bufio.NewWriterSize(out, pieceBytes)
+	err := b.pinned.Write(b.ctx, whole)
+	if err == nil {
+		err = whole.Flush()
+	}
 	if err != nil {
 		b.log.Warn("a backup broke off", keyRequest, b.request, keyError, err)
 	}
 	return out.n, err
-}
-
-func (b *archiveBody) writeTo(out io.Writer) error {
-	whole := bufio.NewWriterSize(out, pieceBytes)
-	if err := b.pinned.Write(b.ctx, whole); err != nil {
-		return err
-	}
-	return whole.Flush()
 }
 
 // pieceBytes go out together.
@@ -175,15 +167,10 @@ type backupList struct {
 }
 
 // adminBackups lists what the schedule made and how epochs began.
-func (s *Server) adminBackups(c *call, _ nothing) (out backupList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminBackups(c *call, v *fsm.View, _ nothing) (out backupList, err error) {
 	out.Schedule = s.cfg.BackupSchedule // of this node; "": none
 	if last, ok := v.LastBackup(); ok {
-		age := max(0, time.Since(time.Unix(0, last.At)).Seconds())
-		out.AgeS = &age
+		out.AgeS = new(max(0, time.Since(time.Unix(0, last.At)).Seconds()))
 	}
 	for _, b := range v.Backups() {
 		out.Backups = append(out.Backups, client.BackupEntry{

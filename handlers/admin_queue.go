@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"regexp"
@@ -14,13 +15,13 @@ import (
 )
 
 var adminQueueRoutes = []route{
-	on("GET", "/admin/queue", adminRead, 200, (*Server).adminQueue, &spec{
-		id: "adminQueue", summary: "The queue at a glance", reads: true,
+	onView("GET", "/admin/queue", adminRead, 200, (*Server).adminQueue, &spec{
+		id: "adminQueue", summary: "The queue at a glance",
 		answer: `{"paused": [], "classes": [{"class": "free", "preset": "interior", "depth": 120, "oldest_s": 31}],
 			"waiting_workers": 0, "leases": 8, "grants_per_s": 1.2, "dead": 0, "retrying": {"interior": 3}}`,
 	}),
-	on("GET", "/admin/queue/dead", adminRead, 200, (*Server).adminDead, &spec{
-		id: "adminDead", summary: "Items that failed more often than they may", reads: true,
+	onView("GET", "/admin/queue/dead", adminRead, 200, (*Server).adminDead, &spec{
+		id: "adminDead", summary: "Items that failed more often than they may",
 		answer: `{"dead": [{"job_id": "j_a2b3c4d5e6f7g2h3i4j5", "idx": 0, "user": "u_a2b3c4d5e6f7g2h3i4j5", "preset": "interior",
 			"reason": "3 leases with it were lost", "errors": ["gpu-1: lease lost", "gpu-2: lease lost", "gpu-1: lease lost"],
 			"at": "2025-01-02T03:04:05.678Z"}], "next_cursor": null}`,
@@ -32,8 +33,8 @@ var adminQueueRoutes = []route{
 		answer:  `{"job_id": "j_b2b3c4d5e6f7g2h3i4j5"}`,
 		refuses: []fsm.Code{fsm.InsufficientCredits},
 	}),
-	on("GET", "/admin/queue/dead/groups", adminRead, 200, (*Server).adminDeadGroups, &spec{
-		id: "adminDeadGroups", summary: "Dead letters by what they died of", reads: true,
+	onView("GET", "/admin/queue/dead/groups", adminRead, 200, (*Server).adminDeadGroups, &spec{
+		id: "adminDeadGroups", summary: "Dead letters by what they died of",
 		answer: `{"groups": [{"preset": "interior", "error": "CUDA out of memory", "items": 40, "jobs": ["j_a2b3c4d5e6f7g2h3i4j5"],
 			"newest_at": "2025-01-02T03:04:05.678Z"}], "more": false}`,
 	}),
@@ -63,21 +64,20 @@ var adminQueueRoutes = []route{
 	}),
 }
 
+const exampleWorker = `{"worker_id": "gpu-1", "session_id": "s_a2b3c4d5e6f7g2h3i4j5", "state": "draining", "why": "new driver",
+	"gpu": "RTX 4090", "vram_mb": 24564, "sdk": "stoker-go/1", "slots": 1, "presets": ["interior"],
+	"loaded": ["interior"], "missing": [], "leases": 1, "items": 4, "done": 1200, "failed": 3, "lost": 1, "faults": 0,
+	"last_grant": "2025-01-02T03:04:05.678Z", "silent_s": 0, "silent_at_least": false}`
+
 var workerRoutes = []route{
-	on("GET", "/admin/workers", adminRead, 200, (*Server).adminWorkers, &spec{
-		id: "adminWorkers", summary: "The workers of the last day", reads: true,
-		answer: `{"workers": [{"worker_id": "gpu-1", "session_id": "s_a2b3c4d5e6f7g2h3i4j5", "state": "draining", "why": "new driver",
-			"gpu": "RTX 4090", "vram_mb": 24564, "sdk": "stoker-go/1", "slots": 1, "presets": ["interior"],
-			"loaded": ["interior"], "missing": [], "leases": 1, "items": 4, "done": 1200, "failed": 3, "lost": 1, "faults": 0,
-			"last_grant": "2025-01-02T03:04:05.678Z", "silent_s": 0, "silent_at_least": false}], "next_cursor": null}`,
+	onView("GET", "/admin/workers", adminRead, 200, (*Server).adminWorkers, &spec{
+		id: "adminWorkers", summary: "The workers of the last day",
+		answer: `{"workers": [` + exampleWorker + `], "next_cursor": null}`,
 	}),
 	on("POST", "/admin/workers/{id}/drain", adminOperate, 200, setWorker(fsm.WorkerDraining), &spec{
 		id: "adminWorkerDrain", summary: "Let a worker finish and take nothing more", keyed: true,
 		example: `{"why": "new driver"}`,
-		answer: `{"worker": {"worker_id": "gpu-1", "session_id": "s_a2b3c4d5e6f7g2h3i4j5", "state": "draining", "why": "new driver",
-			"gpu": "RTX 4090", "vram_mb": 24564, "sdk": "stoker-go/1", "slots": 1, "presets": ["interior"],
-			"loaded": ["interior"], "missing": [], "leases": 1, "items": 4, "done": 1200, "failed": 3, "lost": 1, "faults": 0,
-			"last_grant": "2025-01-02T03:04:05.678Z", "silent_s": 0, "silent_at_least": false}}`,
+		answer:  `{"worker": ` + exampleWorker + `}`,
 	}),
 	on("POST", "/admin/workers/{id}/quarantine", adminOperate, 200, setWorker(fsm.WorkerQuarantined), &spec{
 		id: "adminWorkerQuarantine", summary: "Keep a worker from work until it is resumed", keyed: true,
@@ -99,11 +99,7 @@ var workerRoutes = []route{
 const everything = "*"
 
 // adminQueue shows what is ready, and who waits for it.
-func (s *Server) adminQueue(c *call, _ nothing) (out client.QueueStatus, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminQueue(c *call, v *fsm.View, _ nothing) (out client.QueueStatus, err error) {
 	depth, err := s.cfg.Queue.Depth(c)
 	if err != nil {
 		return out, err
@@ -139,17 +135,12 @@ type deadPage struct {
 }
 
 // adminDead lists dead items: those that failed more often than they may.
-func (s *Server) adminDead(c *call, in deadPage) (out paged[client.DeadPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminDead(c *call, v *fsm.View, in deadPage) (out paged[client.DeadPage], err error) {
 	size := in.Limit.most()
 	for _, d := range v.DeadLetters(in.Cursor.job, in.Cursor.idx, size+1) {
 		if len(out.List.Dead) == size {
 			last := out.List.Dead[size-1]
-			next := last.JobID + ":" + strconv.Itoa(last.Idx)
-			out.Next = &next
+			out.Next = new(last.JobID + ":" + strconv.Itoa(last.Idx))
 			break
 		}
 		out.List.Dead = append(out.List.Dead, client.DeadItem{
@@ -159,6 +150,9 @@ func (s *Server) adminDead(c *call, in deadPage) (out paged[client.DeadPage], er
 	return out, nil
 }
 
+// idxOf is the item that a request names; -1: every one of them.
+func idxOf(in client.KickRequest) int { return *cmp.Or(in.Idx, new(-1)) }
+
 // adminKick gives dead items of a job another chance, in a new job.
 func (s *Server) adminKick(c *call, in client.KickRequest) (out client.Kicked, err error) {
 	if !saneName.MatchString(in.JobID) {
@@ -167,11 +161,7 @@ func (s *Server) adminKick(c *call, in client.KickRequest) (out client.Kicked, e
 	if err := s.inputsHere(); err != nil {
 		return out, err
 	}
-	idx := -1 // every one of them
-	if in.Idx != nil {
-		idx = *in.Idx
-	}
-	j, err := apply(c, fsm.KickDead{Job: in.JobID, Idx: idx, NewJob: newJobID()})
+	j, err := apply(c, fsm.KickDead{Job: in.JobID, Idx: idxOf(in), NewJob: newJobID()})
 	return client.Kicked{JobID: j.ID}, err
 }
 
@@ -180,12 +170,8 @@ func (s *Server) adminDrop(c *call, in client.KickRequest) (out client.Dropped, 
 	if !saneName.MatchString(in.JobID) {
 		return out, noJob(in.JobID)
 	}
-	idx := -1 // every one of them
-	if in.Idx != nil {
-		idx = *in.Idx
-	}
 	for {
-		a, err := apply(c, fsm.DropDead{Job: in.JobID, Idx: idx})
+		a, err := apply(c, fsm.DropDead{Job: in.JobID, Idx: idxOf(in)})
 		out.Items += a.Items
 		if err != nil || !a.More {
 			return out, err
@@ -203,11 +189,7 @@ const (
 var varying = regexp.MustCompile(`(0x)?[0-9a-f]*[0-9]+[0-9a-f.]*`)
 
 // adminDeadGroups puts dead letters together that died of the same.
-func (s *Server) adminDeadGroups(c *call, _ nothing) (out client.DeadGroups, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminDeadGroups(c *call, v *fsm.View, _ nothing) (out client.DeadGroups, err error) {
 	groups := map[string]*client.DeadGroup{}
 	looked := 0
 	for d := range v.AllDead() {
@@ -309,11 +291,7 @@ type workersOf struct {
 }
 
 // adminWorkers lists the workers that have been here in the last day, by id. Released clients know no pages, and get all.
-func (s *Server) adminWorkers(c *call, in workersOf) (out paged[client.WorkerList], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminWorkers(c *call, v *fsm.View, in workersOf) (out paged[client.WorkerList], err error) {
 	var page []string // ids; none if all are asked for
 	for w := range v.WorkersAfter(in.Cursor) {
 		if w.Gone() {

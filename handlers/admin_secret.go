@@ -17,8 +17,8 @@ import (
 )
 
 var secretRoutes = []route{
-	on("GET", "/admin/secrets", adminRead, 200, (*Server).adminSecrets, &spec{
-		id: "adminSecrets", summary: "The names of secrets, and the keys that sign tokens", reads: true,
+	onView("GET", "/admin/secrets", adminRead, 200, (*Server).adminSecrets, &spec{
+		id: "adminSecrets", summary: "The names of secrets, and the keys that sign tokens",
 		answer: `{"seal_key": "", "secrets": [{"name": "callback",
 			"use": "workers show it as X-Callback-Secret, beside worker tokens", "created_at": "2025-01-02T03:04:05.678Z",
 			"expires_at": null}], "jwt_keys": [{"id": "k_ABCDEFGHIJKL", "created_at": "2025-01-02T03:04:05.678Z", "signs": true,
@@ -78,25 +78,13 @@ func useOf(name string) string {
 }
 
 // adminSecrets lists names. No value of a secret is in any answer.
-func (s *Server) adminSecrets(c *call, _ nothing) (out client.Secrets, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminSecrets(c *call, v *fsm.View, _ nothing) (out client.Secrets, err error) {
 	out.SealKey = v.SealKey() // "" before the first rekey
 	for _, one := range v.Secrets(fsm.UseNamed) {
-		line := client.KnownSecret{Name: one.ID, Use: useOf(one.ID), CreatedAt: stamp(one.CreatedAt)}
-		if one.Until != 0 { // machine time, as the wall clock has it now
-			line.ExpiresAt = stampOrNone(v.WallAt(one.Until))
-		}
-		out.Secrets = append(out.Secrets, line)
+		out.Secrets = append(out.Secrets, client.KnownSecret{Name: one.ID, Use: useOf(one.ID), CreatedAt: stamp(one.CreatedAt), ExpiresAt: stampOrNone(v.WallAt(one.Until))})
 	}
 	for _, k := range v.Secrets(fsm.UseJWT) {
-		line := client.JWTKey{ID: k.ID, CreatedAt: stamp(k.CreatedAt)}
-		if k.Until != 0 {
-			line.Until = stampOrNone(k.Until - v.Clock() + v.Wall())
-		}
-		out.JWTKeys = append(out.JWTKeys, line)
+		out.JWTKeys = append(out.JWTKeys, client.JWTKey{ID: k.ID, CreatedAt: stamp(k.CreatedAt), Until: stampOrNone(v.WallAt(k.Until))})
 	}
 	sort.Slice(out.JWTKeys, func(i, j int) bool {
 		a, b := out.JWTKeys[i], out.JWTKeys[j]

@@ -3,14 +3,12 @@ package handlers
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
@@ -26,8 +24,8 @@ const settingsExample = `{"plans": {"free": {"max_concurrency": 1, "max_rule_slo
 	"25MiB", "token_life": "30d", "picture_types": ["image/jpeg", "image/png"]}, "cors": {"origins": ["https://app.example.org"]}}`
 
 var settingsRoutes = []route{
-	on("GET", "/admin/settings", adminRead, 200, (*Server).adminSettings, &spec{
-		id: "adminSettings", summary: "The app's settings in force", reads: true,
+	onView("GET", "/admin/settings", adminRead, 200, (*Server).adminSettings, &spec{
+		id: "adminSettings", summary: "The app's settings in force",
 		answer: `{"version": 4, "in_force": true, "deployed_at": "2025-01-02T03:04:05.678Z", "by": "ci", "author": "ada@laptop",
 			"message": "dearer", "rollback_of": null, "settings": ` + settingsExample + `}`,
 	}),
@@ -50,29 +48,22 @@ var settingsRoutes = []route{
 		example: `{"to": 3, "base": 5, "author": "ada@laptop", "message": "too dear"}`,
 		answer:  `{"version": 6, "changed": true}`,
 	}),
-	on("GET", "/admin/settings/versions", adminRead, 200, (*Server).adminVersions, &spec{
-		id: "adminVersions", summary: "Versions of the settings, newest first", reads: true,
+	onView("GET", "/admin/settings/versions", adminRead, 200, (*Server).adminVersions, &spec{
+		id: "adminVersions", summary: "Versions of the settings, newest first",
 		answer: `{"versions": [{"version": 4, "in_force": true, "deployed_at": "2025-01-02T03:04:05.678Z", "by": "ci",
 			"author": "ada@laptop", "message": "dearer", "rollback_of": null}], "next_cursor": null}`,
 	}),
-	on("GET", "/admin/settings/versions/{version}", adminRead, 200, (*Server).adminVersion, &spec{
-		id: "adminVersion", summary: "One version of the settings", reads: true,
+	onView("GET", "/admin/settings/versions/{version}", adminRead, 200, (*Server).adminVersion, &spec{
+		id: "adminVersion", summary: "One version of the settings",
 		answer: `{"version": 4, "in_force": true, "deployed_at": "2025-01-02T03:04:05.678Z", "by": "ci", "author": "ada@laptop",
 			"message": "dearer", "rollback_of": null, "settings": ` + settingsExample + `}`,
 	}),
 }
 
-// versionView is a version with its content. client.SettingsVersion is the same, as a file has it.
-type versionView struct {
-	client.SettingsLine
-	Settings settingsForm `json:"settings"`
-}
-
 func versionOf(v *fsm.View, s fsm.Settings) client.SettingsLine {
 	line := client.SettingsLine{Version: s.Version, InForce: s.Version == v.SettingsVersion()}
 	if d := s.Deployed; d != nil {
-		at := stamp(d.At)
-		line.DeployedAt, line.By, line.Author, line.Message = &at, d.By, d.Author, d.Message
+		line.DeployedAt, line.By, line.Author, line.Message = new(stamp(d.At)), d.By, d.Author, d.Message
 		if d.Of != 0 {
 			line.RollbackOf = &d.Of
 		}
@@ -81,27 +72,19 @@ func versionOf(v *fsm.View, s fsm.Settings) client.SettingsLine {
 }
 
 // adminSettings shows the settings in force.
-func (s *Server) adminSettings(c *call, _ nothing) (out versionView, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminSettings(c *call, v *fsm.View, _ nothing) (out client.SettingsVersion, err error) {
 	now := v.Settings()
-	return versionView{versionOf(v, now), formOf(now)}, nil
+	return client.SettingsVersion{SettingsLine: versionOf(v, now), Settings: settingsOf(now)}, nil
 }
 
 // adminVersion shows one version.
-func (s *Server) adminVersion(c *call, in at[string]) (out versionView, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminVersion(c *call, v *fsm.View, in at[string]) (out client.SettingsVersion, err error) {
 	n, err := strconv.ParseUint(in.ID, 10, 64)
 	set, ok := v.SettingsOf(n)
 	if err != nil || !ok {
 		return out, fsm.Refuse(fsm.NotFound, "there is no version %.20q; %d is in force", in.ID, v.SettingsVersion())
 	}
-	return versionView{versionOf(v, set), formOf(set)}, nil
+	return client.SettingsVersion{SettingsLine: versionOf(v, set), Settings: settingsOf(set)}, nil
 }
 
 // versionMark is the version before which a list goes on.
@@ -122,19 +105,14 @@ type versionsOf struct {
 }
 
 // adminVersions lists versions, newest first.
-func (s *Server) adminVersions(c *call, in versionsOf) (out paged[client.SettingsPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminVersions(c *call, v *fsm.View, in versionsOf) (out paged[client.SettingsPage], err error) {
 	before := v.SettingsVersion() + 1
 	if in.Cursor != 0 {
 		before = min(uint64(in.Cursor), before)
 	}
 	for n := before; n > 1; n-- {
 		if len(out.List.Versions) == in.Limit.most() {
-			next := strconv.FormatUint(n, 10)
-			out.Next = &next
+			out.Next = new(strconv.FormatUint(n, 10))
 			break
 		}
 		set, _ := v.SettingsOf(n - 1)
@@ -143,55 +121,41 @@ func (s *Server) adminVersions(c *call, in versionsOf) (out paged[client.Setting
 	return out, nil
 }
 
-// strictly refuses members that a request has not: a misspelled limit must not be
-// the default one.
-var strictly = json.RejectUnknownMembers(true)
+// The bodies that hold settings are decoded over the defaults.
+type (
+	checkedSettings  struct{ client.CheckedSettings }
+	deployedSettings struct{ client.DeployedSettings }
+)
 
-// checkedSettings are settings to be looked at.
-type checkedSettings struct {
-	Settings settingsForm `json:"settings"`
-	Base     uint64       `json:"base"` // the version that they were made from; 0: whichever is in force
-}
-
-func (in *checkedSettings) begin()             { in.Settings = blankForm() }
-func (in *checkedSettings) check(wrong *flaws) { in.Settings.check(wrong) }
-
-// settingsCheck is what a deploy would change.
-type settingsCheck struct {
-	Version uint64       `json:"version"` // in force
-	Changes bool         `json:"changes"`
-	Before  settingsForm `json:"before"`
-	After   settingsForm `json:"after"`
-}
+func (in *checkedSettings) begin()  { in.Settings = blankSettings() }
+func (in *deployedSettings) begin() { in.Settings = blankSettings() }
 
 // adminCheckSettings says what a deploy would do or be refused for.
-func (s *Server) adminCheckSettings(c *call, in checkedSettings) (out settingsCheck, err error) {
+func (s *Server) adminCheckSettings(c *call, in checkedSettings) (out client.SettingsCheck, err error) {
+	then, err := settingsIn(in.Settings)
+	if err != nil {
+		return out, err
+	}
 	c.proposed = true // for the audit log: this is a look
 	v, err := c.view()
 	if err != nil {
 		return out, err
 	}
-	now, then := v.Settings(), in.Settings.settings()
+	now := v.Settings()
 	then.Bucket = now.Bucket
 	if err := v.MayDeploy(then, in.Base); err != nil {
 		return out, err
 	}
-	return settingsCheck{now.Version, !then.Same(now), formOf(now), formOf(then)}, nil
+	return client.SettingsCheck{Version: now.Version, Changes: !then.Same(now), Before: settingsOf(now), After: settingsOf(then)}, nil
 }
-
-// deployedSettings are settings to be put into force.
-type deployedSettings struct {
-	client.Deployment
-	Settings settingsForm `json:"settings"`
-}
-
-func (in *deployedSettings) begin()             { in.Settings = blankForm() }
-func (in *deployedSettings) check(wrong *flaws) { in.Settings.check(wrong) }
 
 // adminDeploy puts other settings into force.
 func (s *Server) adminDeploy(c *call, in deployedSettings) (client.Deployed, error) {
-	set := in.Settings.settings()
-	if err := set.TooEarly(c.local().Level()); err != nil {
+	set, err := settingsIn(in.Settings)
+	if err == nil {
+		err = set.TooEarly(c.local().Level())
+	}
+	if err != nil {
 		return client.Deployed{}, err
 	}
 	a, err := apply(c, fsm.Deploy{Settings: set, Base: in.Base, Author: in.Author, Message: in.Message})
@@ -204,257 +168,133 @@ func (s *Server) adminRollback(c *call, in client.SettingsRollback) (client.Depl
 	return client.Deployed(a), err
 }
 
-// settingsForm is the app's configuration on the wire: what is in its file, under
-// the same names. Times and sizes are texts as people write them.
-type settingsForm struct {
-	Plans   map[string]planForm   `json:"plans"`
-	Presets map[string]presetForm `json:"presets"`
-	Budgets budgetsForm           `json:"budgets"`
-	Leases  leasesForm            `json:"leases"`
-	Limits  limitsForm            `json:"limits"`
-	Keep    retentionForm         `json:"retention"`
-	CORS    *corsForm             `json:"cors,omitzero"`
-	Rates   *ratesForm            `json:"rates,omitzero"`
-	Hooks   map[string]hookForm   `json:"webhooks,omitempty"`
-
-	Payments *client.PaymentSettings `json:"payments,omitzero"`
-
-	SignIn   map[string]client.ProviderSettings `json:"sign_in,omitempty"`
-	Accounts *accountsForm                      `json:"accounts,omitzero"`
-}
-
-type accountsForm struct {
-	DeleteAfter span `json:"delete_after"`
-}
-
-type planForm struct {
-	MaxConcurrency int   `json:"max_concurrency"`
-	MaxRuleSlots   int   `json:"max_rule_slots"`
-	MaxItems       int   `json:"max_items"`
-	StartCredits   int64 `json:"start_credits"`
-	Weight         int64 `json:"weight"`
-	MaxLeased      int   `json:"max_leased"`
-	MaxWait        span  `json:"max_wait"`
-}
-
-type presetForm struct {
-	Name        string                  `json:"name"`
-	Description string                  `json:"description"`
-	Price       int64                   `json:"price"`
-	Concepts    []string                `json:"concepts"`
-	Protect     []string                `json:"protect"`
-	Queue       span                    `json:"queue"`
-	Load        span                    `json:"load"`
-	Exec        span                    `json:"exec"`
-	Templates   []client.OutputTemplate `json:"templates"`
-}
-
-type budgetsForm struct {
-	Upload  span `json:"upload"`
-	Execute span `json:"execute"`
-	Queue   span `json:"queue"`
-	Run     span `json:"run"`
-}
-
-type leasesForm struct {
-	TTL          span `json:"ttl"`
-	FirstContact span `json:"first_contact"`
-}
-
-type limitsForm struct {
-	QueueDepth   int      `json:"queue_depth"`
-	MaxUpload    size     `json:"max_upload"`
-	TokenLife    span     `json:"token_life"`
-	PictureTypes []string `json:"picture_types"`
-	Replicas     int      `json:"replicas"`
-}
-
-type retentionForm struct {
-	Inputs   keepForm         `json:"inputs"`
-	Outputs  keepForm         `json:"outputs"`
-	Previews keepForm         `json:"previews"`
-	Prefixes []prefixKeepForm `json:"prefixes"`
-	Records  keepForm         `json:"records"` // of jobs, in the state
-}
-
-type keepForm struct {
-	Done     span `json:"done"`
-	Failed   span `json:"failed"`
-	Canceled span `json:"canceled"`
-}
-
-type prefixKeepForm struct {
-	Prefix string `json:"prefix"`
-	For    span   `json:"for"`
-}
-
-// retentionOf writes it out; none is that all is kept for ever.
-func retentionOf(r *fsm.Retention) (f retentionForm) {
-	if r == nil {
-		return f
-	}
-	of := func(k fsm.Keep) keepForm { return keepForm{span(k.Done), span(k.Failed), span(k.Canceled)} }
-	f = retentionForm{Inputs: of(r.Inputs), Outputs: of(r.Outputs), Previews: of(r.Previews), Records: of(r.Records)}
-	for _, p := range r.Prefixes {
-		f.Prefixes = append(f.Prefixes, prefixKeepForm{p.Prefix, span(p.For)})
-	}
-	return f
-}
-
-func (f retentionForm) retention() *fsm.Retention {
-	of := func(k keepForm) fsm.Keep {
-		return fsm.Keep{Done: int64(k.Done), Failed: int64(k.Failed), Canceled: int64(k.Canceled)}
-	}
-	r := &fsm.Retention{Inputs: of(f.Inputs), Outputs: of(f.Outputs), Previews: of(f.Previews), Records: of(f.Records)}
-	for _, p := range f.Prefixes {
-		r.Prefixes = append(r.Prefixes, fsm.PrefixKeep{Prefix: p.Prefix, For: int64(p.For)})
-	}
-	forever := fsm.Keep{}
-	if r.Inputs == forever && r.Outputs == forever && r.Previews == forever && r.Records == forever && r.Prefixes == nil {
-		return nil
-	}
-	return r
-}
-
-type corsForm struct {
-	Origins []string `json:"origins"`
-}
-
-type ratesForm struct {
-	SignUps     int `json:"signups_per_minute"`
-	Address     int `json:"requests_per_second"`
-	User        int `json:"user_requests_per_second"`
-	WrongTokens int `json:"wrong_tokens_per_minute"`
-}
-
-type hookForm struct {
-	URL          string   `json:"url"`
-	Events       []string `json:"events"`
-	Secrets      []string `json:"secrets"`
-	AllowPrivate bool     `json:"allow_private"`
-	Disabled     bool     `json:"disabled"`
-	APIKey       string   `json:"api_key,omitempty"`
-}
-
-// formOf writes settings out.
-func formOf(s fsm.Settings) settingsForm {
-	f := settingsForm{
-		Plans: map[string]planForm{}, Presets: map[string]presetForm{},
-		Budgets: budgetsForm{span(s.Budgets.Upload), span(s.Budgets.Execute), span(s.Budgets.Queue), span(s.Budgets.Run)},
-		Leases:  leasesForm{span(s.LeaseTTL), span(s.FirstContact)},
-		Limits:  limitsForm{s.QueueDepth, size(s.MaxUpload), span(s.TokenLife), s.Pictures(), s.Replicas},
-	}
-	for name, p := range s.Plans {
-		f.Plans[name] = planForm{p.MaxConcurrency, p.MaxRuleSlots, p.MaxItems, p.StartCredits, p.Weight, p.MaxLeased, span(p.MaxWait)}
-	}
-	for id, p := range s.Presets {
-		one := presetForm{
-			Name: p.Name, Description: p.Description, Price: p.Price, Concepts: p.Concepts, Protect: p.Protect,
-			Queue: span(p.Queue), Load: span(p.Load), Exec: span(p.Exec),
+// settingsOf writes settings out: what is in the app's file, under the same names. Lists that are empty are written as such.
+func settingsOf(s fsm.Settings) (f client.Settings) {
+	f.Plans = convert(s.Plans, func(p fsm.Plan) client.PlanSettings {
+		return client.PlanSettings{
+			MaxConcurrency: int64(p.MaxConcurrency), MaxRuleSlots: int64(p.MaxRuleSlots), MaxItems: int64(p.MaxItems),
+			StartCredits: p.StartCredits, Weight: p.Weight, MaxLeased: int64(p.MaxLeased), MaxWait: spanText(p.MaxWait),
 		}
-		for _, t := range p.Templates {
-			one.Templates = append(one.Templates, client.OutputTemplate(t))
+	})
+	f.Presets = convert(s.Presets, func(p fsm.Preset) client.PresetSettings {
+		return client.PresetSettings{
+			Name: p.Name, Description: p.Description, Price: p.Price, Concepts: orEmpty(p.Concepts), Protect: orEmpty(p.Protect),
+			Queue: spanText(p.Queue), Load: spanText(p.Load), Exec: spanText(p.Exec), Templates: orEmpty(mapped(p.Templates, templateOf)),
 		}
-		f.Presets[id] = one
-	}
-	f.Keep = retentionOf(s.Retention)
-	if s.CORS != nil {
-		f.CORS = &corsForm{s.CORS.Origins}
-	}
+	})
+	f.Budgets.Upload, f.Budgets.Execute = spanText(s.Budgets.Upload), spanText(s.Budgets.Execute)
+	f.Budgets.Queue, f.Budgets.Run = spanText(s.Budgets.Queue), spanText(s.Budgets.Run)
+	f.Leases.TTL, f.Leases.FirstContact = spanText(s.LeaseTTL), spanText(s.FirstContact)
+	f.Limits.QueueDepth, f.Limits.Replicas = new(int64(s.QueueDepth)), int64(s.Replicas)
+	f.Limits.MaxUpload, f.Limits.TokenLife, f.Limits.PictureTypes = sizeText(s.MaxUpload), spanText(s.TokenLife), s.Pictures()
+
+	kept := cmp.Or(s.Retention, &fsm.Retention{}) // none is that all is kept for ever
+	f.Retention.Inputs, f.Retention.Outputs = keepOf(kept.Inputs), keepOf(kept.Outputs)
+	f.Retention.Previews, f.Retention.Records = keepOf(kept.Previews), keepOf(kept.Records)
+	f.Retention.Prefixes = orEmpty(mapped(kept.Prefixes, func(p fsm.PrefixKeep) client.PrefixKeepSettings {
+		return client.PrefixKeepSettings{Prefix: p.Prefix, For: spanText(p.For)}
+	}))
+
+	f.CORS = (*client.CORSSettings)(s.CORS)
+	f.Webhooks = convert(s.Webhooks, func(h fsm.Webhook) client.WebhookSettings { return client.WebhookSettings(h) })
+	f.SignIn = convert(s.SignIn, func(p fsm.Provider) client.ProviderSettings { return client.ProviderSettings(p) })
 	if r := s.Rates; r != nil {
-		f.Rates = &ratesForm{r.SignUps, r.Address, r.User, r.WrongTokens}
-	}
-	for name, h := range s.Webhooks {
-		if f.Hooks == nil {
-			f.Hooks = map[string]hookForm{}
-		}
-		f.Hooks[name] = hookForm(h)
-	}
-	f.SignIn = map[string]client.ProviderSettings{}
-	for name, p := range s.SignIn {
-		f.SignIn[name] = client.ProviderSettings(p)
+		f.Rates = &client.RateSettings{SignUps: int64(r.SignUps), Address: int64(r.Address), User: int64(r.User), WrongTokens: int64(r.WrongTokens)}
 	}
 	if s.DeleteAfter != 0 {
-		f.Accounts = &accountsForm{span(s.DeleteAfter)}
+		f.Accounts = &client.AccountSettings{DeleteAfter: spanText(s.DeleteAfter)}
 	}
 	if p := s.Payments; p != nil {
-		f.Payments = &client.PaymentSettings{CollectRefunds: p.CollectRefunds, Products: map[string]client.ProductSettings{}}
+		f.Payments = &client.PaymentSettings{CollectRefunds: p.CollectRefunds}
 		f.Payments.Stripe.ReturnTo, f.Payments.RevenueCat.Sandbox = p.ReturnTo, p.Sandbox
-		for id, one := range p.Products {
-			f.Payments.Products[id] = client.ProductSettings(one)
-		}
+		f.Payments.Products = convert(p.Products, func(p fsm.Product) client.ProductSettings { return client.ProductSettings(p) })
 	}
 	return f
 }
 
-// blankForm is what a form says that leaves everything out: plans and presets are
+func templateOf(t fsm.Template) client.OutputTemplate { return client.OutputTemplate(t) }
+
+func keepOf(k fsm.Keep) *client.KeepSettings {
+	return &client.KeepSettings{Done: spanText(k.Done), Failed: spanText(k.Failed), Canceled: spanText(k.Canceled)}
+}
+
+// blankSettings is what a body says that leaves everything out: plans and presets are
 // its own to name, all else is as in a new cluster.
-func blankForm() settingsForm {
-	f := formOf(fsm.DefaultSettings())
+func blankSettings() client.Settings {
+	f := settingsOf(fsm.DefaultSettings())
 	f.Plans, f.Presets = nil, nil
 	return f
 }
 
-// check is what the machine leaves to those who propose: nodes of different
+// checkSettings checks what the machine leaves to those who propose: nodes of different
 // versions would have to agree on it.
-func (f settingsForm) check(wrong *flaws) {
-	for i, kind := range f.Limits.PictureTypes {
+func checkSettings(s fsm.Settings, wrong *flaws) {
+	for i, kind := range s.PictureTypes {
 		wrong.unless(slices.Contains(objects.PictureKinds(), kind), fmt.Sprintf("limits.picture_types[%d]", i), "would match no picture; there are %s", strings.Join(objects.PictureKinds(), ", "))
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.SignIn)) {
+	for _, name := range sortedKeys(s.SignIn) {
 		wrong.unless(saneName.MatchString(name), "sign_in."+name, "a provider's name is made of letters, digits, _ and -")
-		wrong.unless(oidc.Secure(cmp.Or(f.SignIn[name].Issuer, oidc.Preset(name))), "sign_in."+name+".issuer",
+		wrong.unless(oidc.Secure(s.SignIn[name].Issuer), "sign_in."+name+".issuer",
 			"must be the https address that the provider's ID tokens have as iss; only apple and google need none")
 	}
-	wrong.unless(f.Accounts == nil || f.Accounts.DeleteAfter > 0, "accounts.delete_after", "must be more than 0s; without [accounts] it is 14d")
-	for _, name := range slices.Sorted(maps.Keys(f.Hooks)) {
-		u, err := url.Parse(f.Hooks[name].URL)
+	for _, name := range sortedKeys(s.Webhooks) {
+		u, err := url.Parse(s.Webhooks[name].URL)
 		wrong.unless(err == nil && u.Hostname() != "", "webhooks."+name+".url", "is no address that can be reached, as in https://shop.example.org/stoker")
 	}
 }
 
-// settings reads the form. Equal meanings give equal settings: a list that is
+// settingsIn reads and checks settings. Equal meanings give equal settings: a list that is
 // empty and one that is not there are the same but for the origins, where an empty
 // one means nobody.
-func (f settingsForm) settings() fsm.Settings {
+func settingsIn(f client.Settings) (fsm.Settings, error) {
+	var wrong flaws
+	span := func(field, text string) int64 {
+		ns, ok := parseSpan(text)
+		wrong.unless(ok, "settings."+field, "must be a time as in 90s, 1h30m or 14d")
+		return ns
+	}
+	maxUpload, ok := parseSize(f.Limits.MaxUpload)
+	wrong.unless(ok, "settings.limits.max_upload", "must be a size as in 512KiB, 25MiB or 1GiB")
 	s := fsm.Settings{
 		Plans: map[string]fsm.Plan{}, Presets: map[string]fsm.Preset{},
-		Budgets:  fsm.Budgets{Upload: int64(f.Budgets.Upload), Execute: int64(f.Budgets.Execute), Queue: int64(f.Budgets.Queue), Run: int64(f.Budgets.Run)},
-		LeaseTTL: int64(f.Leases.TTL), FirstContact: int64(f.Leases.FirstContact),
-		QueueDepth: f.Limits.QueueDepth, MaxUpload: int64(f.Limits.MaxUpload), TokenLife: int64(f.Limits.TokenLife),
+		Budgets: fsm.Budgets{
+			Upload: span("budgets.upload", f.Budgets.Upload), Execute: span("budgets.execute", f.Budgets.Execute),
+			Queue: span("budgets.queue", f.Budgets.Queue), Run: span("budgets.run", f.Budgets.Run),
+		},
+		LeaseTTL: span("leases.ttl", f.Leases.TTL), FirstContact: span("leases.first_contact", f.Leases.FirstContact),
+		QueueDepth: int(*cmp.Or(f.Limits.QueueDepth, blankSettings().Limits.QueueDepth)), // null is as good as left out
+		MaxUpload:  maxUpload, TokenLife: span("limits.token_life", f.Limits.TokenLife), Replicas: int(f.Limits.Replicas),
+		Retention: retentionIn(f, span),
 	}
 	if !slices.Equal(f.Limits.PictureTypes, fsm.DefaultPictureTypes()) { // which are told by none
 		s.PictureTypes = some(f.Limits.PictureTypes)
 	}
-	for name, p := range f.Plans {
+	for _, name := range sortedKeys(f.Plans) {
+		p := f.Plans[name]
 		s.Plans[name] = fsm.Plan{
-			MaxConcurrency: p.MaxConcurrency, MaxRuleSlots: p.MaxRuleSlots, MaxItems: p.MaxItems,
-			StartCredits: p.StartCredits, Weight: p.Weight, MaxLeased: p.MaxLeased, MaxWait: int64(p.MaxWait),
+			MaxConcurrency: int(p.MaxConcurrency), MaxRuleSlots: int(p.MaxRuleSlots), MaxItems: int(p.MaxItems),
+			StartCredits: p.StartCredits, Weight: p.Weight, MaxLeased: int(p.MaxLeased), MaxWait: span("plans."+name+".max_wait", p.MaxWait),
 		}
 	}
-	for id, p := range f.Presets {
-		one := fsm.Preset{
+	for _, id := range sortedKeys(f.Presets) {
+		p, at := f.Presets[id], "presets."+id
+		s.Presets[id] = fsm.Preset{
 			ID: id, Name: p.Name, Description: p.Description, Price: p.Price, Concepts: some(p.Concepts), Protect: some(p.Protect),
-			Queue: int64(p.Queue), Load: int64(p.Load), Exec: int64(p.Exec),
+			Queue: span(at+".queue", p.Queue), Load: span(at+".load", p.Load), Exec: span(at+".exec", p.Exec),
+			Templates: mapped(p.Templates, func(t client.OutputTemplate) fsm.Template { return fsm.Template(t) }),
 		}
-		for _, t := range p.Templates {
-			one.Templates = append(one.Templates, fsm.Template(t))
-		}
-		s.Presets[id] = one
 	}
-	s.Retention, s.Replicas = f.Keep.retention(), f.Limits.Replicas
 	if f.CORS != nil {
 		s.CORS = &fsm.CORS{Origins: some(f.CORS.Origins)}
 	}
-	if r := f.Rates; r != nil && *r != (ratesForm{}) {
-		s.Rates = &fsm.Rates{SignUps: r.SignUps, Address: r.Address, User: r.User, WrongTokens: r.WrongTokens}
+	if r := f.Rates; r != nil && *r != (client.RateSettings{}) {
+		s.Rates = &fsm.Rates{SignUps: int(r.SignUps), Address: int(r.Address), User: int(r.User), WrongTokens: int(r.WrongTokens)}
 	}
-	for name, h := range f.Hooks {
-		if s.Webhooks == nil {
-			s.Webhooks = map[string]fsm.Webhook{}
-		}
-		h.Events, h.Secrets = some(h.Events), some(h.Secrets)
-		s.Webhooks[name] = fsm.Webhook(h)
+	if len(f.Webhooks) > 0 {
+		s.Webhooks = convert(f.Webhooks, func(h client.WebhookSettings) fsm.Webhook {
+			h.Events, h.Secrets = some(h.Events), some(h.Secrets)
+			return fsm.Webhook(h)
+		})
 	}
 	for name, p := range f.SignIn {
 		if s.SignIn == nil {
@@ -464,37 +304,50 @@ func (f settingsForm) settings() fsm.Settings {
 		s.SignIn[name] = fsm.Provider(p)
 	}
 	if f.Accounts != nil {
-		s.DeleteAfter = int64(f.Accounts.DeleteAfter)
+		s.DeleteAfter = span("accounts.delete_after", f.Accounts.DeleteAfter)
+		wrong.unless(s.DeleteAfter > 0, "accounts.delete_after", "must be more than 0s; without [accounts] it is 14d")
 	}
 	if p := f.Payments; p != nil {
 		s.Payments = &fsm.Payments{CollectRefunds: p.CollectRefunds, ReturnTo: p.Stripe.ReturnTo, Sandbox: p.RevenueCat.Sandbox}
-		for id, one := range p.Products {
-			if s.Payments.Products == nil {
-				s.Payments.Products = map[string]fsm.Product{}
-			}
-			s.Payments.Products[id] = fsm.Product(one)
+		if len(p.Products) > 0 {
+			s.Payments.Products = convert(p.Products, func(p client.ProductSettings) fsm.Product { return fsm.Product(p) })
 		}
 	}
-	return s
+	checkSettings(s, &wrong)
+	return s, wrong.refusal()
+}
+
+// retentionIn returns nil if all is kept for ever.
+func retentionIn(f client.Settings, span func(field, text string) int64) *fsm.Retention {
+	keep := func(at string, k *client.KeepSettings) fsm.Keep {
+		k = cmp.Or(k, &client.KeepSettings{})
+		return fsm.Keep{Done: span(at+".done", k.Done), Failed: span(at+".failed", k.Failed), Canceled: span(at+".canceled", k.Canceled)}
+	}
+	r := &fsm.Retention{
+		Inputs: keep("retention.inputs", f.Retention.Inputs), Outputs: keep("retention.outputs", f.Retention.Outputs),
+		Previews: keep("retention.previews", f.Retention.Previews), Records: keep("retention.records", f.Retention.Records),
+	}
+	for i, p := range f.Retention.Prefixes {
+		r.Prefixes = append(r.Prefixes, fsm.PrefixKeep{Prefix: p.Prefix, For: span(fmt.Sprintf("retention.prefixes.%d.for", i), p.For)})
+	}
+	if reflect.ValueOf(*r).IsZero() {
+		return nil
+	}
+	return r
 }
 
 // some gives nil for an empty list.
-func some(list []string) []string {
-	if len(list) == 0 {
-		return nil
-	}
-	return list
-}
+func some(list []string) []string { return append([]string(nil), list...) }
 
-// span is a time, as in 90s, 1h30m or 14d.
-type span int64
+// orEmpty gives an empty list for nil.
+func orEmpty[T any](list []T) []T { return append([]T{}, list...) }
 
-// MarshalText writes it with the largest units that do.
-func (s span) MarshalText() ([]byte, error) {
+// spanText writes a time with the largest units that do, as in 90s, 1h30m or 14d.
+func spanText(ns int64) string {
 	const day = 24 * time.Hour
-	d := time.Duration(s)
+	d := time.Duration(ns)
 	if d != 0 && d%day == 0 {
-		return fmt.Appendf(nil, "%dd", d/day), nil
+		return fmt.Sprintf("%dd", d/day)
 	}
 	text := d.String()
 	if d != 0 && d%time.Minute == 0 {
@@ -503,32 +356,22 @@ func (s span) MarshalText() ([]byte, error) {
 	if d != 0 && d%time.Hour == 0 {
 		text = strings.TrimSuffix(text, "0m")
 	}
-	return []byte(text), nil
+	return text
 }
 
-// UnmarshalText reads Go's durations, and days before them.
-func (s *span) UnmarshalText(text []byte) error {
-	wrong := &shapeError{"must be a time as in 90s, 1h30m or 14d"}
-	days, rest, found := strings.Cut(string(text), "d")
+// parseSpan reads Go's durations, and days before them.
+func parseSpan(text string) (ns int64, ok bool) {
+	days, rest, found := strings.Cut(text, "d")
 	if !found {
 		days, rest = "0", days
 	}
 	n, err := strconv.ParseInt(days, 10, 64)
 	if err != nil || n < 0 || n > 50_000 {
-		return wrong
+		return 0, false
 	}
-	d := time.Duration(0)
-	if rest != "" {
-		if d, err = time.ParseDuration(rest); err != nil || d < 0 || d > 1_000_000*time.Hour {
-			return wrong
-		}
-	}
-	*s = span(time.Duration(n)*24*time.Hour + d)
-	return nil
+	d, err := time.ParseDuration(cmp.Or(rest, "0"))
+	return int64(time.Duration(n)*24*time.Hour + d), err == nil && d >= 0 && d <= 1_000_000*time.Hour
 }
-
-// size is a number of bytes, as in 25MiB.
-type size int64
 
 // units by name, the largest first.
 var sizeUnits = []struct {
@@ -536,27 +379,23 @@ var sizeUnits = []struct {
 	is   int64
 }{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}}
 
-// MarshalText writes it with the largest unit that does.
-func (s size) MarshalText() ([]byte, error) {
+// sizeText writes a number of bytes with the largest unit that does, as in 25MiB.
+func sizeText(n int64) string {
 	for _, u := range sizeUnits {
-		if s != 0 && int64(s)%u.is == 0 {
-			return fmt.Appendf(nil, "%d%s", int64(s)/u.is, u.name), nil
+		if n != 0 && n%u.is == 0 {
+			return fmt.Sprintf("%d%s", n/u.is, u.name)
 		}
 	}
-	return []byte("0B"), nil
+	return "0B"
 }
 
-// UnmarshalText reads a whole number and a unit.
-func (s *size) UnmarshalText(text []byte) error {
+// parseSize reads a whole number and a unit.
+func parseSize(text string) (n int64, ok bool) {
 	for _, u := range sizeUnits {
-		if number, found := strings.CutSuffix(string(text), u.name); found {
+		if number, found := strings.CutSuffix(text, u.name); found {
 			n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-			if err != nil || n < 0 || n > 1<<62/u.is {
-				break
-			}
-			*s = size(n * u.is)
-			return nil
+			return n * u.is, err == nil && n >= 0 && n <= 1<<62/u.is
 		}
 	}
-	return &shapeError{"must be a size as in 512KiB, 25MiB or 1GiB"}
+	return 0, false
 }

@@ -344,11 +344,14 @@ func TestSettings_SurviveTheFile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		form := blankForm()
-		if err := json.Unmarshal(body, &form, strictly); err != nil {
+		form := blankSettings()
+		if err := json.Unmarshal(body, &form, json.RejectUnknownMembers(true)); err != nil {
 			t.Fatalf("%v\n%s", err, body)
 		}
-		is := form.settings()
+		is, err := settingsIn(form)
+		if err != nil {
+			t.Fatal(err)
+		}
 		is.Bucket = was.Bucket
 		if !is.Same(was) {
 			t.Fatalf("was %+v\nis %+v\n%s", was, is, text)
@@ -361,7 +364,7 @@ func TestSettings_SurviveTheFile(t *testing.T) {
 
 // overTheWire is what a client reads of settings.
 func overTheWire(t *rapid.T, s fsm.Settings) (out client.Settings) {
-	body, err := json.Marshal(formOf(s))
+	body, err := json.Marshal(settingsOf(s))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -376,22 +379,20 @@ func TestSettings_TimesAndSizes(t *testing.T) {
 		"30m": "30m", "90m": "1h30m", "24h": "1d", "14d": "14d", "1d12h": "36h", "0s": "0s", "0d": "0s", "1500ms": "1.5s", "1h0m5s": "1h0m5s",
 		"": "0s", "-1s": "", "1": "", "d": "", "1d2d": "", "1e9h": "", "9999999d": "", "tomorrow": "", "1h ": "",
 	} {
-		var s span
-		err := s.UnmarshalText([]byte(text))
-		got, _ := s.MarshalText()
-		if (err == nil) != (canonical != "") || err == nil && string(got) != canonical {
-			t.Errorf("%q: %s, %v; want %q", text, got, err, canonical)
+		n, ok := parseSpan(text)
+		got := spanText(n)
+		if ok != (canonical != "") || ok && got != canonical {
+			t.Errorf("%q: %s, %v; want %q", text, got, ok, canonical)
 		}
 	}
 	for text, canonical := range map[string]string{
 		"25MiB": "25MiB", "1024KiB": "1MiB", "1025 B": "1025B", "0B": "0B", "5GiB": "5GiB",
 		"": "", "25": "", "25MB": "", "1.5GiB": "", "-1B": "", "9999999999TiB": "",
 	} {
-		var s size
-		err := s.UnmarshalText([]byte(text))
-		got, _ := s.MarshalText()
-		if (err == nil) != (canonical != "") || err == nil && string(got) != canonical {
-			t.Errorf("%q: %s, %v; want %q", text, got, err, canonical)
+		n, ok := parseSize(text)
+		got := sizeText(n)
+		if ok != (canonical != "") || ok && got != canonical {
+			t.Errorf("%q: %s, %v; want %q", text, got, ok, canonical)
 		}
 	}
 }

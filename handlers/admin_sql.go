@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"math"
 	"net"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/valyala/fasthttp"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
@@ -65,17 +63,10 @@ func (s *Server) adminSQL(c *call, in client.SQLRequest) (none sent, err error) 
 	}
 	c.detail = clip(in.SQL)
 	began, timeout := time.Now(), time.Duration(in.Timeout*float64(time.Second))
-	leave, err := s.desk.Enter(c)
+	ctx, v, done, err := c.beginQuery(timeout)
 	if err != nil {
-		return none, atDesk(err)
-	}
-	v, err := c.pin()
-	if err != nil {
-		leave()
 		return none, err
 	}
-	ctx, cancel := context.WithTimeout(s.parked, timeout)
-	done := func() { cancel(); v.Close(); leave() }
 	rows, err := query.Open(ctx, v, s.shelves(), c.admin, in.SQL, timeout)
 	if err != nil {
 		done()
@@ -116,13 +107,8 @@ func (s *Server) adminSQL(c *call, in client.SQLRequest) (none sent, err error) 
 
 // adminExport streams all tables of one state: a head, then for each table a line with its name, and its rows.
 func (s *Server) adminExport(c *call, _ nothing) (none sent, err error) {
-	leave, err := s.desk.Enter(c)
+	ctx, v, done, err := c.beginQuery(s.cfg.Transfer)
 	if err != nil {
-		return none, atDesk(err)
-	}
-	v, err := c.pin()
-	if err != nil {
-		leave()
 		return none, err
 	}
 	head := client.SQLExport{Epoch: v.Epoch(), Index: v.Index()}
@@ -133,12 +119,9 @@ func (s *Server) adminExport(c *call, _ nothing) (none sent, err error) {
 		}
 		head.Tables = append(head.Tables, e)
 	}
-	ctx, cancel := context.WithTimeout(s.parked, s.cfg.Transfer)
 	began, secrets := time.Now(), c.admin
 	c.lines(func(w *lineWriter) error {
-		defer leave()
-		defer v.Close()
-		defer cancel()
+		defer done()
 		if err := w.line(head); err != nil {
 			return err
 		}
@@ -176,19 +159,27 @@ func (c *call) pin() (*fsm.View, error) {
 	return v, nil
 }
 
-func atDesk(err error) error {
-	if !errors.Is(err, query.ErrBusy) {
-		return err
+// beginQuery takes a place at the desk, a view and a deadline for an answer that outlives the call. done gives them back.
+func (c *call) beginQuery(timeout time.Duration) (ctx context.Context, v *fsm.View, done func(), err error) {
+	leave, err := c.s.desk.Enter(c)
+	if errors.Is(err, query.ErrBusy) {
+		r := fsm.Refuse(rateLimited, "this node works on as many statements as it may; try again, or ask another node")
+		r.RetryAfter, err = retrySQL, r
 	}
-	r := fsm.Refuse(rateLimited, "this node works on as many statements as it may; try again, or ask another node")
-	r.RetryAfter = retrySQL
-	return r
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	if v, err = c.pin(); err != nil {
+		leave()
+		return nil, nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(c.s.parked, timeout)
+	return ctx, v, func() { cancel(); v.Close(); leave() }, nil
 }
 
 // sqlRefusal makes a refusal of what is wrong with a statement.
 func sqlRefusal(err error) error {
-	var f *query.Fault
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*query.Fault](err); ok {
 		return fsm.Refuse(codeOf[f.Kind], "%s", f.Message)
 	}
 	return fromArchive(err)
@@ -198,9 +189,7 @@ func sqlRefusal(err error) error {
 // takes the place of the last line.
 func (c *call) lines(send func(*lineWriter) error) {
 	conn, log, id := c.http.Conn(), c.s.log, c.id
-	c.http.SetStatusCode(fasthttp.StatusOK)
-	c.http.SetContentType("application/x-ndjson")
-	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	c.streams("application/x-ndjson")
 	c.http.SetBodyStreamWriter(func(w *bufio.Writer) {
 		// From here on only conn and w may be touched: the request is over.
 		to := &lineWriter{conn: conn, to: w}
@@ -233,17 +222,14 @@ func (w *lineWriter) line(v any) error {
 		return err
 	}
 	if w.lines%deadlineEvery == 0 {
-		if err := w.conn.SetWriteDeadline(time.Now().Add(streamWrite)); err != nil {
-			w.broken = true
-			return err
-		}
+		err = w.conn.SetWriteDeadline(time.Now().Add(streamWrite))
 	}
 	w.lines++
-	if _, err := io.WriteString(w.to, string(raw)+"\n"); err != nil {
-		w.broken = true
-		return err
+	if err == nil {
+		_, err = w.to.Write(append(raw, '\n'))
 	}
-	return nil
+	w.broken = err != nil
+	return err
 }
 
 // row writes a row. What JSON has no word for is said in others: a blob as

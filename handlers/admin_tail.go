@@ -4,15 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-json-experiment/json"
 	"golang.org/x/time/rate"
 
 	"github.com/akfldk1028/stoker/client"
@@ -70,19 +67,11 @@ func changeOf(c fsm.Change) client.Change {
 
 // tailFilter chooses changes. What is empty chooses all.
 type tailFilter struct {
-	Job      string `query:"job" doc:"only what concerns this job"`
-	User     string `query:"user" doc:"only what concerns this user"`
-	Worker   string `query:"worker" doc:"only what happened to or through this worker"`
-	Statuses words  `query:"status" doc:"only steps to one of these statuses, with commas between them"`
-	Events   words  `query:"event" doc:"only these events, whole (job.done) or by kind (job), with commas between them"`
-}
-
-// words have commas between them.
-type words []string
-
-func (w *words) parse(text string) error {
-	*w = strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
-	return nil
+	Job      string   `query:"job" doc:"only what concerns this job"`
+	User     string   `query:"user" doc:"only what concerns this user"`
+	Worker   string   `query:"worker" doc:"only what happened to or through this worker"`
+	Statuses []string `query:"status" doc:"only steps to one of these statuses, with commas between them"`
+	Events   []string `query:"event" doc:"only these events, whole (job.done) or by kind (job), with commas between them"`
 }
 
 type tailOf struct {
@@ -203,21 +192,14 @@ func (t *tail) next() (out []client.Change, more bool, err error) {
 // token is revoked.
 func (t *tail) run(ctx context.Context, first any, o outlet) error {
 	defer t.s.count.park(parkedStream)()
-	w := t.s.watch.on(everyJob)
-	defer w.close()
+	wake, stop := t.s.watch.on(everyJob)
+	defer stop()
 	ctx, leave := t.s.guests.enter(ctx, t.holder)
 	defer leave()
 	still := time.NewTicker(t.s.cfg.KeepAlive)
 	defer still.Stop()
 	told := fsm.Mark{} // the position that the client knows
-	send := func(name, id string, body any) error {
-		text, err := json.Marshal(body, wire)
-		if err != nil {
-			return fmt.Errorf("tail: render %s: %w", name, err)
-		}
-		return o.send(name, id, text)
-	}
-	if err := send("position", eventID(t.epoch, t.at), first); err != nil {
+	if err := o.send(event{eventID(t.epoch, t.at), "position", first}); err != nil {
 		return err
 	}
 	for {
@@ -226,7 +208,7 @@ func (t *tail) run(ctx context.Context, first any, o outlet) error {
 			return err
 		}
 		for _, e := range events {
-			if err := send("change", e.ID, e); err != nil {
+			if err := o.send(event{e.ID, "change", e}); err != nil {
 				return err
 			}
 			told = fsm.Mark{Index: e.Index, Ordinal: e.Ordinal}
@@ -237,14 +219,14 @@ func (t *tail) run(ctx context.Context, first any, o outlet) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-w.wake:
+		case <-wake:
 		case <-still.C:
 			if told == t.at {
 				err = o.beat()
 			} else { // it has looked at much that was not asked for: remember how far
 				told = t.at
 				id := eventID(t.epoch, t.at)
-				err = send("position", id, map[string]string{"id": id})
+				err = o.send(event{id, "position", map[string]string{"id": id}})
 			}
 			if err != nil {
 				return err
@@ -265,9 +247,8 @@ const (
 // onlookers are the operators that look at this node's requests as they come.
 // They are in no log: who is not looking misses them.
 type onlookers struct {
-	n  atomic.Int32
-	mu sync.Mutex
-	on map[*onlooker]struct{}
+	subscribers[*onlooker]
+	n atomic.Int32 // spares each request the lock while nobody looks
 }
 
 type onlooker struct {
@@ -278,17 +259,10 @@ type onlooker struct {
 
 func (o *onlookers) enter(perSecond int) (one *onlooker, leave func()) {
 	one = &onlooker{lines: make(chan client.ShownRequest, perSecond), pace: rate.NewLimiter(rate.Limit(perSecond), perSecond)}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.on == nil {
-		o.on = map[*onlooker]struct{}{}
-	}
-	o.on[one] = struct{}{}
+	remove := o.add("", one)
 	o.n.Add(1)
 	return one, func() {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		delete(o.on, one)
+		remove()
 		o.n.Add(-1)
 	}
 }
@@ -299,19 +273,17 @@ func (o *onlookers) show(line func() client.ShownRequest) {
 	if o.n.Load() == 0 {
 		return
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for one := range o.on {
+	o.each([]string{""}, func(one *onlooker) {
 		if !one.pace.Allow() {
 			one.left.Add(1)
-			continue
+			return
 		}
 		select {
 		case one.lines <- line():
 		default:
 			one.left.Add(1)
 		}
-	}
+	})
 }
 
 // pace is how many lines a second are shown.
@@ -346,23 +318,16 @@ func (s *Server) showRequests(ctx context.Context, holder string, perSecond int,
 	still, count := time.NewTicker(s.cfg.KeepAlive), time.NewTicker(leftEvery)
 	defer still.Stop()
 	defer count.Stop()
-	send := func(name string, body any) error {
-		text, err := json.Marshal(body, wire)
-		if err != nil {
-			return fmt.Errorf("requests: render %s: %w", name, err)
-		}
-		return o.send(name, "", text)
-	}
 	for {
 		var err error
 		select {
 		case <-ctx.Done():
 			return nil
 		case l := <-one.lines:
-			err = send("request", l)
+			err = o.send(event{Name: "request", Body: l})
 		case <-count.C:
 			if n := one.left.Swap(0); n > 0 {
-				err = send("left_out", map[string]any{"node": s.node.ID(), "count": n})
+				err = o.send(event{Name: "left_out", Body: map[string]any{"node": s.node.ID(), "count": n}})
 			}
 		case <-still.C:
 			err = o.beat()

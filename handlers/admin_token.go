@@ -21,8 +21,8 @@ import (
 )
 
 var tokenRoutes = []route{
-	on("GET", "/admin/tokens", adminRead, 200, (*Server).adminTokens, &spec{
-		id: "adminTokens", summary: "Operators' and workers' tokens, without their texts, which nobody has", reads: true,
+	onView("GET", "/admin/tokens", adminRead, 200, (*Server).adminTokens, &spec{
+		id: "adminTokens", summary: "Operators' and workers' tokens, without their texts, which nobody has",
 		answer: `{"tokens": [{"name": "ci", "kind": "operator", "scope": "operate", "created_at": "2025-01-02T03:04:05.678Z",
 			"created_by": "admin first admin", "expires_at": null, "expired": false, "last_used": "2025-01-02T03:04:05.678Z"}]}`,
 	}),
@@ -49,8 +49,8 @@ var tokenRoutes = []route{
 }
 
 var keyRoutes = []route{
-	on("GET", "/admin/keys", adminRead, 200, (*Server).adminKeys, &spec{
-		id: "adminKeys", summary: "Access keys to the object store, without their secrets", reads: true,
+	onView("GET", "/admin/keys", adminRead, 200, (*Server).adminKeys, &spec{
+		id: "adminKeys", summary: "Access keys to the object store, without their secrets",
 		answer: `{"store": {"endpoint": "https://photos.example.com", "region": "auto", "bucket": "photos"},
 			"keys": [{"name": "archive", "access_key": "STOKERK3X7C2V5N6A4M2", "access": "read", "prefix": "outputs/",
 			"created_at": "2025-01-02T03:04:05.678Z", "created_by": "admin first admin", "expires_at": null, "expired": false}]}`,
@@ -90,11 +90,7 @@ func tokenOf(t fsm.Token, used, now time.Time) client.AccessToken {
 }
 
 // adminTokens lists what opens something.
-func (s *Server) adminTokens(c *call, _ nothing) (out client.TokenList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminTokens(c *call, v *fsm.View, _ nothing) (out client.TokenList, err error) {
 	all := v.Tokens()
 	used := s.allUses(c, all)
 	for sum, t := range all {
@@ -200,25 +196,13 @@ func (s *Server) adminRevokeToken(c *call, in at[string]) (out client.TokenRevok
 // pathUses is where a node tells the others which tokens were used on it.
 const pathUses = "/handlers/token-uses"
 
-// askUses bounds how long a node is waited for: the list is worth showing without it.
-const askUses = time.Second
-
 // allUses asks all members when each token was last used. It is in no log: a
 // use is nothing to be remembered for ever, and not worth an entry.
 func (s *Server) allUses(ctx context.Context, of map[[32]byte]fsm.Token) map[[32]byte]time.Time {
-	ctx, cancel := context.WithTimeout(ctx, askUses)
-	defer cancel()
 	latest := s.doors.uses(of)
-	answers := make(chan map[string]int64)
-	asked := 0
-	for _, m := range s.node.Members() {
-		if m.ID != s.node.ID() {
-			asked++
-			go func() { answers <- s.usesOf(ctx, m.ID) }()
-		}
-	}
-	for range asked {
-		for text, at := range <-answers {
+	others, _ := askMembers[map[string]int64](ctx, s.node, pathUses)
+	for _, uses := range others {
+		for text, at := range uses {
 			sum, err := hex.DecodeString(text)
 			if when := time.Unix(0, at); err == nil && len(sum) == 32 && when.After(latest[[32]byte(sum)]) {
 				latest[[32]byte(sum)] = when
@@ -226,23 +210,6 @@ func (s *Server) allUses(ctx context.Context, of map[[32]byte]fsm.Token) map[[32
 		}
 	}
 	return latest
-}
-
-// usesOf asks one member; nothing when it does not answer.
-func (s *Server) usesOf(ctx context.Context, member string) (uses map[string]int64) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, pathUses, nil)
-	if err != nil {
-		return nil
-	}
-	res, err := s.node.Call(ctx, member, req)
-	if err != nil {
-		return nil
-	}
-	defer res.Body.Close()
-	if err := json.UnmarshalRead(io.LimitReader(res.Body, 1<<20), &uses); err != nil {
-		return nil
-	}
-	return uses
 }
 
 // serveUses answers another member.
@@ -274,11 +241,7 @@ func (c *call) store() client.ObjectStore {
 }
 
 // adminKeys lists the access keys to the object store.
-func (s *Server) adminKeys(c *call, _ nothing) (out client.KeyList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminKeys(c *call, v *fsm.View, _ nothing) (out client.KeyList, err error) {
 	out.Store = c.store()
 	for _, k := range v.AccessKeys() {
 		out.Keys = append(out.Keys, keyOf(k, s.node.Now()))

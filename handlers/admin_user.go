@@ -11,13 +11,13 @@ import (
 )
 
 var userRoutes = []route{
-	on("GET", "/admin/users", adminRead, 200, (*Server).adminUsers, &spec{
-		id: "adminUsers", summary: "Users, by id", reads: true,
+	onView("GET", "/admin/users", adminRead, 200, (*Server).adminUsers, &spec{
+		id: "adminUsers", summary: "Users, by id",
 		answer: `{"users": [{"user_id": "u_a2b3c4d5e6f7g2h3i4j5", "plan": "free", "credits": 10, "concurrent_jobs": 0,
 			"rule_slots": 1, "revoked": false, "created_at": "2025-01-02T03:04:05.678Z", "away": ""}], "next_cursor": null}`,
 	}),
-	on("GET", "/admin/users/{id}", adminRead, 200, (*Server).adminUser, &spec{
-		id: "adminUser", summary: "A user with its ledger", reads: true,
+	onView("GET", "/admin/users/{id}", adminRead, 200, (*Server).adminUser, &spec{
+		id: "adminUser", summary: "A user with its ledger",
 		about: "Newest first, bookings that have left the state for the archive included. When the archive's file cannot be read" +
 			" a page ends before it, with a `next_cursor`, and the next one is 503 UNAVAILABLE.",
 	}),
@@ -41,20 +41,9 @@ var userRoutes = []route{
 type usersOf struct {
 	Plan       string   `query:"plan" doc:"only those on it"`
 	Search     string   `query:"search" doc:"only those with this in their id or, if it has an @, in an e-mail address"`
-	MinCredits credits  `query:"min_credits" doc:"only those with so many credits"`
+	MinCredits int64    `query:"min_credits" doc:"only those with so many credits"`
 	Cursor     userMark `query:"cursor" doc:"where the last page ended"`
 	Limit      lines    `query:"limit" doc:"50 at most"`
-}
-
-type credits int64
-
-func (n *credits) parse(text string) error {
-	number, err := strconv.ParseInt(text, 10, 64)
-	if err != nil {
-		return invalid("min_credits", "must be a whole number")
-	}
-	*n = credits(number)
-	return nil
 }
 
 // userMark is the user behind whom a list goes on.
@@ -69,11 +58,7 @@ func (u *userMark) parse(text string) error {
 }
 
 // adminUsers lists users by id. One request looks at a bounded number of them: a page may be short, or empty, and go on.
-func (s *Server) adminUsers(c *call, in usersOf) (out paged[client.UserPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminUsers(c *call, v *fsm.View, in usersOf) (out paged[client.UserPage], err error) {
 	if _, known := v.Plan(in.Plan); in.Plan != "" && !known {
 		return out, invalid("plan", "no plan %.80q", in.Plan)
 	}
@@ -84,7 +69,7 @@ func (s *Server) adminUsers(c *call, in usersOf) (out paged[client.UserPage], er
 			break
 		}
 		looked++
-		if last = u.ID; u.Credits >= int64(in.MinCredits) && userMatches(v, u, text) {
+		if last = u.ID; u.Credits >= in.MinCredits && userMatches(v, u, text) {
 			out.List.Users = append(out.List.Users, client.UserLine{
 				UserID: u.ID, Plan: u.Plan, Credits: u.Credits, ConcurrentJobs: u.ActiveJobs, RuleSlots: u.RuleSlots,
 				Revoked: u.Revoked, CreatedAt: stamp(u.CreatedAt), Away: string(u.Away), State: u.State(),
@@ -124,11 +109,7 @@ type userPage struct {
 }
 
 // adminUser shows a user with a page of its ledger.
-func (s *Server) adminUser(c *call, in userPage) (out paged[client.Account], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminUser(c *call, v *fsm.View, in userPage) (out paged[client.Account], err error) {
 	u, ok := v.User(string(in.ID))
 	if !ok {
 		return out, noUser(string(in.ID))
@@ -148,20 +129,19 @@ func (s *Server) adminUser(c *call, in userPage) (out paged[client.Account], err
 		out.List.DeviceHash = u.DeviceHash
 	}
 	if m, ok := v.CellMove(u.ID); ok {
-		last := moveOf(m)
-		out.List.Move = &last
+		out.List.Move = new(moveOf(m))
 	}
 	return out, nil
 }
 
 // adminGrant books credits on a user's ledger; a negative amount takes them back.
 func (s *Server) adminGrant(c *call, in with[userID, client.CreditGrant]) (client.UserState, error) {
-	return answerUser(c)(apply(c, fsm.GrantCredits{User: string(in.ID), Amount: in.Body.Amount, Reason: in.Body.Reason}))
+	return c.answerUser(apply(c, fsm.GrantCredits{User: string(in.ID), Amount: in.Body.Amount, Reason: in.Body.Reason}))
 }
 
 // adminPlan moves a user to another plan.
 func (s *Server) adminPlan(c *call, in with[userID, client.PlanChange]) (client.UserState, error) {
-	return answerUser(c)(apply(c, fsm.SetPlan{User: string(in.ID), Plan: in.Body.Plan}))
+	return c.answerUser(apply(c, fsm.SetPlan{User: string(in.ID), Plan: in.Body.Plan}))
 }
 
 // adminRevoke signs a user out for good, or with revoked=false lets it in again.
@@ -170,17 +150,15 @@ func (s *Server) adminRevoke(c *call, in with[userID, client.UserRevocation]) (c
 	if err == nil && u.Revoked {
 		c.everywhere()
 	}
-	return answerUser(c)(u, err)
+	return c.answerUser(u, err)
 }
 
 // answerUser renders the user that a command answered with.
-func answerUser(c *call) func(fsm.User, error) (client.UserState, error) {
-	return func(u fsm.User, err error) (client.UserState, error) {
-		if err != nil {
-			return client.UserState{}, err
-		}
-		return client.UserState{Me: accountOf(c.local(), u), Revoked: u.Revoked}, nil
+func (c *call) answerUser(u fsm.User, err error) (client.UserState, error) {
+	if err != nil {
+		return client.UserState{}, err
 	}
+	return client.UserState{Me: accountOf(c.local(), u), Revoked: u.Revoked}, nil
 }
 
 var importRoutes = []route{
@@ -206,9 +184,7 @@ func (s *Server) adminImport(c *call, in client.Import) (out client.ImportReport
 		return out, invalid("body", "names no user and no job")
 	}
 	var cmd fsm.Import
-	for _, u := range in.Users {
-		cmd.Users = append(cmd.Users, importedUser(u))
-	}
+	cmd.Users = mapped(in.Users, importedUser)
 	stray := map[int]client.Fate{} // jobs that are refused here, by their place
 	for i, j := range in.Jobs {
 		if why := strayPicture(j); why != "" && !c.hasJob(j.ID) {
@@ -221,8 +197,8 @@ func (s *Server) adminImport(c *call, in client.Import) (out client.ImportReport
 	if err != nil {
 		return out, err
 	}
-	out = client.ImportReport{DryRun: in.DryRun, Users: fates(done.Users)}
-	for i, rest := 0, fates(done.Jobs); i < len(in.Jobs); i++ {
+	out = client.ImportReport{DryRun: in.DryRun, Users: mapped(done.Users, fateOf)}
+	for i, rest := 0, mapped(done.Jobs, fateOf); i < len(in.Jobs); i++ {
 		fate, is := stray[i]
 		if !is {
 			fate, rest = rest[0], rest[1:]
@@ -263,11 +239,8 @@ func (s *Server) importOr(c *call, cmd fsm.Import, dry bool) (fsm.Imported, erro
 	return v.Rehearse(cmd)
 }
 
-func fates(of []fsm.Fate) (out []client.Fate) {
-	for _, f := range of {
-		out = append(out, client.Fate{ID: f.ID, Result: string(f.Result), Code: string(f.Code), Message: f.Why.String(), Next: f.Next, Since: (*client.Since)(f.Since)})
-	}
-	return out
+func fateOf(f fsm.Fate) client.Fate {
+	return client.Fate{ID: f.ID, Result: string(f.Result), Code: string(f.Code), Message: f.Why.String(), Next: f.Next, Since: (*client.Since)(f.Since)}
 }
 
 // nanos is a time as the machine keeps it; one that was not given is before all, and so is what 64 bits of ns do not reach.
@@ -283,9 +256,7 @@ func importedUser(u client.OldUser) fsm.OldUser {
 		ID: u.ID, Plan: u.Plan, Credits: u.Credits, DeviceHash: u.DeviceHash, CreatedAt: nanos(u.CreatedAt), Opening: u.Opening, From: u.From, More: u.More,
 		Email: u.Email, AuthProvider: u.AuthProvider, Settle: u.Settle,
 	}
-	for _, r := range u.Rules {
-		out.Rules = append(out.Rules, importedRule(r))
-	}
+	out.Rules = mapped(u.Rules, importedRule)
 	for _, e := range u.Events {
 		out.Events = append(out.Events, fsm.OldEvent{ID: e.ID, Type: e.Type, Amount: e.Amount, Ref: e.Ref, At: nanos(e.CreatedAt)})
 	}
@@ -352,55 +323,17 @@ var cellRoutes = []route{
 
 func moveOf(m fsm.CellMove) client.CellMove {
 	return client.CellMove{
-		UserID: m.User, State: client.MoveState(m.State), Out: m.Out, Cell: m.Cell, Move: numberText(m.Epoch, m.Index), At: stamp(m.At),
+		UserID: m.User, State: client.MoveState(m.State), Out: m.Out, Cell: m.Cell, Move: tokenText(m.Epoch, m.Index), At: stamp(m.At),
 		Credits: m.Credits, Entries: m.Entries, Revoked: m.Revoked,
 	}
 }
 
-// numberText is a move's number as clients carry it.
-func numberText(epoch, index uint64) string { return fmt.Sprintf("%x-%x", epoch, index) }
-
+// parseNumber reads a move's number, which is written as the token of a state.
 func parseNumber(text string) (epoch, index uint64, err error) {
-	e, i, ok := strings.Cut(text, "-")
-	epoch, err1 := strconv.ParseUint(e, 16, 64)
-	index, err2 := strconv.ParseUint(i, 16, 64)
-	if !ok || err1 != nil || err2 != nil {
-		return 0, 0, invalid("move", "is no number of a move; send one back as it was received")
+	if epoch, index, err = parseToken(text); err != nil {
+		err = invalid("move", "is no number of a move; send one back as it was received")
 	}
-	return epoch, index, nil
-}
-
-// movePart is a part of a user that leaves: what one cell answers is what the other takes. Clients hand it over as it is.
-type movePart struct {
-	From string `json:"from"` // the cluster that it leaves
-	To   string `json:"to"`
-	Move string `json:"move"`
-
-	Head    *moveHead       `json:"head,omitempty"`
-	Behind  int             `json:"behind"` // rows of the ledger before these
-	Entries []movedEntry    `json:"entries,omitempty"`
-	Jobs    []client.OldJob `json:"jobs,omitempty"`
-}
-
-type moveHead struct {
-	Plan       string           `json:"plan"`
-	DeviceHash string           `json:"device_hash"`
-	CreatedAt  time.Time        `json:"created_at"`
-	Rules      []client.OldRule `json:"rules,omitempty"`
-	Entries    int              `json:"entries"` // of its ledger
-
-	Email        string `json:"email,omitempty"`
-	AuthProvider string `json:"auth_provider,omitempty"`
-}
-
-// movedEntry is a row of the ledger.
-type movedEntry struct {
-	ID        string    `json:"id"`
-	Type      string    `json:"type"`
-	Amount    int64     `json:"amount"`
-	Ref       string    `json:"ref,omitempty"`
-	By        string    `json:"by,omitempty"`
-	CreatedAt time.Time `json:"created_at"`
+	return epoch, index, err
 }
 
 // adminLeave begins a move of a user to another cell, or takes it back.
@@ -418,8 +351,8 @@ type departing struct {
 
 // departure is a part and where the next one begins; nil: it was the last.
 type departure struct {
-	Part movePart `json:"part"`
-	Next *string  `json:"next_cursor"`
+	Part client.MovePart `json:"part"`
+	Next *string         `json:"next_cursor"`
 }
 
 // adminDeparture gives the next part of a user that leaves. ?behind= says how much of the ledger the other cell has.
@@ -438,8 +371,7 @@ func (s *Server) adminDeparture(c *call, in departing) (out departure, err error
 	}
 	out.Part = partOf(part)
 	if !last {
-		text := waypointText(next)
-		out.Next = &text
+		out.Next = new(waypointText(next))
 	}
 	return out, nil
 }
@@ -483,8 +415,8 @@ func waypoint(cursor, behind string) (w fsm.Waypoint, err error) {
 }
 
 // adminArrive takes a part of a user that comes from another cell.
-func (s *Server) adminArrive(c *call, in with[userID, movePart]) (out client.CellMove, err error) {
-	cmd, err := in.Body.arrive(string(in.ID))
+func (s *Server) adminArrive(c *call, in with[userID, client.MovePart]) (out client.CellMove, err error) {
+	cmd, err := arrival(string(in.ID), in.Body)
 	if err != nil {
 		return out, err
 	}
@@ -512,28 +444,24 @@ func (s *Server) adminSettle(c *call, in with[userID, client.UserSettlement]) (o
 	}))
 }
 
-func (p movePart) arrive(user string) (fsm.ArriveUser, error) {
+func arrival(user string, p client.MovePart) (fsm.ArriveUser, error) {
 	epoch, index, err := parseNumber(p.Move)
 	out := fsm.ArriveUser{User: user, From: p.From, To: p.To, Epoch: epoch, Index: index, Behind: p.Behind}
 	if h := p.Head; h != nil {
 		out.Head = &fsm.Arrival{Plan: h.Plan, DeviceHash: h.DeviceHash, CreatedAt: nanos(h.CreatedAt), Entries: h.Entries, Email: h.Email, AuthProvider: h.AuthProvider}
-		for _, r := range h.Rules {
-			out.Head.Rules = append(out.Head.Rules, importedRule(r))
-		}
+		out.Head.Rules = mapped(h.Rules, importedRule)
 	}
 	for _, e := range p.Entries {
 		out.Entries = append(out.Entries, fsm.MovedRow{Type: e.Type, Amount: e.Amount, Ref: e.Ref, At: nanos(e.CreatedAt), By: e.By, Old: e.ID})
 	}
-	for _, j := range p.Jobs {
-		out.Jobs = append(out.Jobs, importedJob(j))
-	}
+	out.Jobs = mapped(p.Jobs, importedJob)
 	return out, err
 }
 
-func partOf(c fsm.ArriveUser) movePart {
-	out := movePart{From: c.From, To: c.To, Move: numberText(c.Epoch, c.Index), Behind: c.Behind}
+func partOf(c fsm.ArriveUser) client.MovePart {
+	out := client.MovePart{From: c.From, To: c.To, Move: tokenText(c.Epoch, c.Index), Behind: c.Behind}
 	if h := c.Head; h != nil {
-		out.Head = &moveHead{Plan: h.Plan, DeviceHash: h.DeviceHash, CreatedAt: timeOf(h.CreatedAt), Entries: h.Entries, Email: h.Email, AuthProvider: h.AuthProvider}
+		out.Head = &client.MoveHead{Plan: h.Plan, DeviceHash: h.DeviceHash, CreatedAt: timeOf(h.CreatedAt), Entries: h.Entries, Email: h.Email, AuthProvider: h.AuthProvider}
 		for _, r := range h.Rules {
 			out.Head.Rules = append(out.Head.Rules, client.OldRule{
 				ID: r.ID, Name: r.Name, Preset: r.Preset, Concepts: conceptsOf(r.Concepts), Protect: r.Protect, CreatedAt: timeOf(r.CreatedAt), UpdatedAt: timeOf(r.UpdatedAt),
@@ -541,7 +469,7 @@ func partOf(c fsm.ArriveUser) movePart {
 		}
 	}
 	for _, e := range c.Entries {
-		out.Entries = append(out.Entries, movedEntry{e.Old, e.Type, e.Amount, e.Ref, e.By, timeOf(e.At)})
+		out.Entries = append(out.Entries, client.MovedEntry{ID: e.Old, Type: e.Type, Amount: e.Amount, Ref: e.Ref, By: e.By, CreatedAt: timeOf(e.At)})
 	}
 	for _, j := range c.Jobs {
 		old := client.OldJob{

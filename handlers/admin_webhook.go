@@ -9,8 +9,8 @@ import (
 )
 
 var webhookRoutes = []route{
-	on("GET", "/admin/webhooks", adminRead, 200, (*Server).adminWebhooks, &spec{
-		id: "adminWebhooks", summary: "Where each webhook stands", reads: true,
+	onView("GET", "/admin/webhooks", adminRead, 200, (*Server).adminWebhooks, &spec{
+		id: "adminWebhooks", summary: "Where each webhook stands",
 		answer: `{"webhooks": [{"name": "shop", "url": "https://shop.example.org/stoker", "events": ["job.done", "job.failed"],
 			"state": "failing", "ahead": 0, "ahead_more": false, "oldest_at": null, "waiting": 1, "given_up": 0, "arrived": 412,
 			"lost": 0, "forgotten": 0, "position": "1.1f4-3", "last_arrived_at": "2025-01-02T03:04:05.678Z",
@@ -22,8 +22,8 @@ var webhookRoutes = []route{
 		about:  "From the node that is asked, signed as any message; of type ping. A disabled webhook is posted to as well.",
 		answer: `{"id": "ping_k3x7c2v5n6a4m2pqw8zt", "arrived": true, "last_status": 204, "last_error": "", "took_ms": 31}`,
 	}),
-	on("GET", "/admin/webhooks/{name}/deliveries", adminRead, 200, (*Server).adminDeliveries, &spec{
-		id: "adminDeliveries", summary: "A webhook's events that did not arrive yet", reads: true,
+	onView("GET", "/admin/webhooks/{name}/deliveries", adminRead, 200, (*Server).adminDeliveries, &spec{
+		id: "adminDeliveries", summary: "A webhook's events that did not arrive yet",
 		about: "Those at which an attempt was made and failed, oldest first.",
 		answer: `{"deliveries": [{"id": "ev_1_498_3", "type": "job.done", "job_id": "j_a2b3c4d5e6f7g2h3i4j5", "status": "waiting",
 			"attempts": 2, "tried_at": "2025-01-02T03:04:05.678Z", "next_at": "2025-01-02T03:04:15.678Z", "last_status": 500,
@@ -75,11 +75,7 @@ func troubled(v *fsm.View) (all []client.WebhookTrouble) {
 }
 
 // adminWebhooks shows where each webhook stands.
-func (s *Server) adminWebhooks(c *call, _ nothing) (out client.WebhookList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminWebhooks(c *call, v *fsm.View, _ nothing) (out client.WebhookList, err error) {
 	set := v.Settings().Webhooks
 	for _, h := range v.Hooks() {
 		out.Webhooks = append(out.Webhooks, webhookOf(v, h, set[h.Name]))
@@ -127,11 +123,7 @@ type deliveriesOf struct {
 }
 
 // adminDeliveries lists a webhook's deliveries that have not arrived, oldest first.
-func (s *Server) adminDeliveries(c *call, in deliveriesOf) (out paged[client.DeliveryPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminDeliveries(c *call, v *fsm.View, in deliveriesOf) (out paged[client.DeliveryPage], err error) {
 	if _, ok := v.Hook(in.Name); !ok {
 		return out, noWebhook(in.Name)
 	}

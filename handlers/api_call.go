@@ -218,13 +218,10 @@ func tokenText(epoch, index uint64) string {
 }
 
 func parseToken(token string) (epoch, index uint64, err error) {
-	e, i, ok := strings.Cut(token, "-")
-	if ok {
-		if epoch, err = strconv.ParseUint(e, 16, 64); err == nil {
-			index, err = strconv.ParseUint(i, 16, 64)
-		}
-	}
-	if !ok || err != nil {
+	e, i, _ := strings.Cut(token, "-")
+	epoch, err1 := strconv.ParseUint(e, 16, 64)
+	index, err2 := strconv.ParseUint(i, 16, 64)
+	if err1 != nil || err2 != nil {
 		return 0, 0, invalid(headerIndex, "is not a token of this cluster; send one back as it was received")
 	}
 	return epoch, index, nil

@@ -9,6 +9,7 @@ import (
 	"math"
 	"mime"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -135,8 +136,7 @@ func (c *call) decode(into any, how ...json.Options) error {
 
 // misfit says what came and what was expected.
 func misfit(e *json.SemanticError) string {
-	var own *shapeError
-	if errors.As(e.Err, &own) {
+	if own, ok := errors.AsType[*shapeError](e.Err); ok {
 		return own.Error()
 	}
 	if e.GoType == nil {
@@ -179,10 +179,7 @@ func kindName(k jsontext.Kind) string {
 
 // fieldName turns /concepts/Wall/value into concepts.Wall.value.
 func fieldName(p jsontext.Pointer) string {
-	var parts []string
-	for part := range p.Tokens() {
-		parts = append(parts, part)
-	}
+	parts := slices.Collect(p.Tokens())
 	if len(parts) == 0 {
 		return "body"
 	}

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"crypto/rand"
-	"encoding/base32"
 	cheap "math/rand/v2"
 	"strings"
 	"time"
@@ -11,9 +10,7 @@ import (
 // newID makes an identifier that nobody can guess: 100 bits behind a prefix.
 // The proposer makes it, since the machine has no chance of its own.
 func newID(prefix string) string {
-	var b [13]byte
-	rand.Read(b[:]) // never fails: crypto/rand ends the program instead
-	return prefix + strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(b[:]))[:20]
+	return prefix + strings.ToLower(rand.Text()[:20])
 }
 
 // newJobID makes an identifier of newID's form that begins with the time, so that the rows of new jobs share pages in the state's

@@ -2,12 +2,13 @@ package handlers
 
 import (
 	"fmt"
-	"iter"
+	"math"
 	"reflect"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
@@ -33,6 +34,29 @@ type param struct {
 
 // textual is a parameter that says itself what it may be.
 type textual interface{ parse(text string) error }
+
+// set parses a parameter's text into its member.
+func (p param) set(field reflect.Value, text string) (err error) {
+	var wrong flaws
+	switch to := field.Addr().Interface().(type) {
+	case textual:
+		return to.parse(text)
+	case *bool:
+		*to = text == "true"
+		wrong.unless(*to || text == "false", p.name, "must be true or false")
+	case *int64:
+		*to, err = strconv.ParseInt(text, 10, 64)
+		wrong.unless(err == nil, p.name, "must be a whole number")
+	case *time.Time:
+		*to, err = time.Parse(time.RFC3339, text)
+		wrong.unless(err == nil, p.name, "must be a time as in 2026-01-02T15:04:05Z")
+	case *[]string:
+		*to = strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+	default:
+		field.SetString(text)
+	}
+	return wrong.refusal()
+}
 
 func inputOf(t reflect.Type, path string, strict bool) *input {
 	in := &input{strict: strict}
@@ -64,10 +88,7 @@ func (in *input) read(c *call, into reflect.Value) error {
 		if text == "" {
 			continue
 		}
-		field := into.FieldByIndex(p.field.Index)
-		if own, ok := field.Addr().Interface().(textual); !ok {
-			field.SetString(text)
-		} else if err := own.parse(text); err != nil {
+		if err := p.set(into.FieldByIndex(p.field.Index), text); err != nil {
 			return err
 		}
 	}
@@ -81,18 +102,11 @@ func (in *input) read(c *call, into reflect.Value) error {
 	if own, ok := into.Addr().Interface().(interface{ begin() }); ok {
 		own.begin()
 	}
-	var how []json.Options
-	if in.strict {
-		how = append(how, strictly)
-	}
-	if err := c.decode(into.Addr().Interface(), how...); err != nil {
+	if err := c.decode(into.Addr().Interface(), json.RejectUnknownMembers(in.strict)); err != nil {
 		return err
 	}
 	var wrong flaws
 	in.bounds.check(into, nil, &said{body: c.body}, &wrong)
-	if own, ok := into.Addr().Interface().(interface{ check(*flaws) }); ok {
-		own.check(&wrong)
-	}
 	return wrong.refusal()
 }
 
@@ -263,7 +277,7 @@ func (b *bound) missesText(text string) string {
 	n := int64(letters(text))
 	fits := n >= b.least && (b.most == 0 || n <= b.most)
 	switch {
-	case b.visible && !(fits && isVisible(text)):
+	case b.visible && !(fits && saneVisible.MatchString(text)):
 		return fmt.Sprintf("must be %d to %d visible ASCII characters", max(b.least, 1), b.most)
 	case !fits && b.least == 0:
 		return fmt.Sprintf("may have %d characters", b.most)
@@ -294,20 +308,10 @@ func (b *bound) missesList(f reflect.Value) string {
 	case b.each == 0:
 		return ""
 	}
-	if f.Kind() == reflect.Map {
-		return b.missesNames(slices.Values(f.MapKeys()))
-	}
-	return b.missesNames(func(yield func(reflect.Value) bool) {
-		for i := range f.Len() {
-			if !yield(f.Index(i)) {
-				return
-			}
+	for key, name := range f.Seq2() {
+		if f.Kind() == reflect.Map {
+			name = key
 		}
-	})
-}
-
-func (b *bound) missesNames(names iter.Seq[reflect.Value]) string {
-	for name := range names {
 		switch n := letters(name.String()); {
 		case n == 0 && b.named:
 			return "has an empty name"
@@ -321,14 +325,7 @@ func (b *bound) missesNames(names iter.Seq[reflect.Value]) string {
 // letters counts a text's characters as people do: phones and Macs send each Korean letter as two or three.
 func letters(text string) int { return utf8.RuneCountInString(norm.NFC.String(text)) }
 
-func isVisible(text string) bool {
-	for i := range len(text) {
-		if text[i] <= ' ' || text[i] > '~' {
-			return false
-		}
-	}
-	return true
-}
+var saneVisible = saneOf(0, math.MaxInt, visible)
 
 // said tells a member that is left out from one that is 0 or "", which the types do not. It reads the body again for that, once, and
 // only when something that is required has such a value.

@@ -48,18 +48,33 @@ func on[In, Out any](method, path string, who who, status int, handle func(*Serv
 	return lineOf(method, path, who, status, handle, says)
 }
 
+// onView is on for a handler that reads the replicated state. It gets the view that the client asked for, see [call.view].
+func onView[In, Out any](method, path string, who who, status int, handle func(*Server, *call, *fsm.View, In) (Out, error), says *spec) route {
+	says.reads = true
+	return lineOf(method, path, who, status, handle, says)
+}
+
 // lineOf calls the handler by reflection: a function of its own for each pair of types made the binary half a megabyte larger, and
 // this costs less than a thousandth of a request.
 func lineOf(method, path string, who who, status int, handler any, says *spec) route {
 	f := reflect.ValueOf(handler)
-	in, out := f.Type().In(2), f.Type().Out(0)
+	in, out := f.Type().In(f.Type().NumIn()-1), f.Type().Out(0)
+	views := f.Type().In(2) == reflect.TypeFor[*fsm.View]()
 	plan := sync.OnceValue(func() *input { return inputOf(in, path, says.strict) })
 	return route{method: method, path: path, who: who, status: status, spec: *says, in: in, out: out, handle: func(s *Server, c *call) (any, error) {
 		into := reflect.New(in).Elem()
 		if err := plan().read(c, into); err != nil {
 			return nil, err
 		}
-		answer := f.Call([]reflect.Value{reflect.ValueOf(s), reflect.ValueOf(c), into})
+		args := append(make([]reflect.Value, 0, 4), reflect.ValueOf(s), reflect.ValueOf(c))
+		if views {
+			v, err := c.view()
+			if err != nil {
+				return nil, err
+			}
+			args = append(args, reflect.ValueOf(v))
+		}
+		answer := f.Call(append(args, into))
 		err, _ := answer[1].Interface().(error)
 		return answer[0].Interface(), err
 	}}

@@ -25,14 +25,12 @@ func jsonPaths(t reflect.Type, prefix string) (paths []string) {
 	return paths
 }
 
-// A member that only one of two twins has is dropped without an error: `stoker deploy` would reset such a setting.
+// A member that only one of two twins has is dropped without an error.
 func TestWire_TwinsHaveTheSameMembers(t *testing.T) {
 	for _, c := range []struct {
 		server, client any
 		serverOnly     string // a prefix of members that the client has no field for
 	}{
-		{versionView{}, client.SettingsVersion{}, ""},
-		{settingsCheck{}, client.SettingsCheck{}, ""},
 		{objectsView{}, client.Disks{}, ".nodes.scrub.at"},
 		{backupList{}, client.Backups{}, ".epochs."},
 	} {

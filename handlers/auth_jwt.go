@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/lestrrat-go/jwx/v2/jwa"
@@ -41,18 +40,20 @@ type claims struct {
 	exp  time.Time
 }
 
-// tokens signs and verifies JWTs with the replicated keys, so that every node
-// verifies every node's tokens and keys can roll.
+// tokens signs and verifies JWTs with the replicated keys, so that every node verifies every node's tokens and keys can roll.
+// Which keys there are is read from the state each time, so that a key counts from the entry that adds it
+// to the one that drops it; only the unsealing is remembered, by the node.
 type tokens struct {
-	keys  *keyring
-	known *verified
-	now   func() time.Time // the cluster's wall clock
+	node  *node.Node
+	known *cache[[32]byte, claims] // by SHA-256, those whose signature was good; bad ones would push them out
 }
+
+func newTokens(n *node.Node) *tokens { return &tokens{n, newCache[[32]byte, claims](cacheHalf)} }
 
 // sign issues a token for the user: sub, iat, exp and iss, and nothing else. iss is the cluster's id: a router in front of several
 // clusters sends whoever shows the token to the one that has signed it. Nothing here reads it, since nothing here would sign another.
 func (t *tokens) sign(ctx context.Context, user, cluster string, now time.Time, life time.Duration) (string, error) {
-	kid, secret, err := t.keys.newest(ctx)
+	kid, secret, err := t.newest(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -74,22 +75,23 @@ func (t *tokens) sign(ctx context.Context, user, cluster string, now time.Time, 
 // verify gives the token's claims by keys as how sees them, errForged or errExpired. Another error means
 // that the keys could not be read.
 func (t *tokens) verify(ctx context.Context, how node.Consistency, token string) (claims, error) {
-	if c, ok := t.known.get(token); ok {
+	sum := sha256.Sum256([]byte(token))
+	if c, ok := t.known.get(sum); ok {
 		// A cached token ends with its time and with its key.
-		key, err := t.keys.secret(ctx, how, c.kid)
+		key, err := t.secret(ctx, how, c.kid)
 		if err == nil && !bytes.Equal(key, c.key) {
 			err = errForged // the old stack's key was replaced
 		}
 		if err != nil {
 			return claims{}, err
 		}
-		return c, c.expired(t.now())
+		return c, c.expired(t.node.Now())
 	}
 	kid, err := pinned(token)
 	if err != nil {
 		return claims{}, err
 	}
-	secret, err := t.keys.secret(ctx, how, kid)
+	secret, err := t.secret(ctx, how, kid)
 	if err != nil {
 		return claims{}, err
 	}
@@ -97,8 +99,8 @@ func (t *tokens) verify(ctx context.Context, how node.Consistency, token string)
 	if err != nil {
 		return claims{}, err
 	}
-	t.known.put(token, c)
-	return c, c.expired(t.now())
+	t.known.put(sum, c)
+	return c, c.expired(t.node.Now())
 }
 
 // read gives what a token of a key says, if that key has signed it. It may have expired.
@@ -156,132 +158,63 @@ func hs256(kid string, secret []byte) (jwk.Key, error) {
 // 200 bytes a token.
 const cacheHalf = 8192
 
-// verified remembers tokens whose signature was good. It has two generations:
-// when the young one is full the old one is dropped whole, so that it is bounded
-// without bookkeeping and whoever calls often stays in it. Bad tokens are not
-// remembered: they would push out good ones.
-type verified struct {
-	mu         sync.Mutex
-	young, old map[[32]byte]claims
-}
-
-func newVerified() *verified { return &verified{young: map[[32]byte]claims{}} }
-
-func (v *verified) get(token string) (claims, bool) {
-	sum := sha256.Sum256([]byte(token))
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if c, ok := v.young[sum]; ok {
-		return c, true
-	}
-	c, ok := v.old[sum]
-	if ok {
-		v.add(sum, c)
-	}
-	return c, ok
-}
-
-func (v *verified) put(token string, c claims) {
-	sum := sha256.Sum256([]byte(token))
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.add(sum, c)
-}
-
-func (v *verified) add(sum [32]byte, c claims) {
-	if len(v.young) >= cacheHalf {
-		v.old, v.young = v.young, make(map[[32]byte]claims, cacheHalf)
-	}
-	v.young[sum] = c
-}
-
-// useJWT is the use of the secrets that tokens are signed with, and the purpose
-// that they are sealed for.
-const useJWT = "jwt"
-
 // legacySecret is the operator's secret that tokens without kid are verified with:
 // the key of the stack that was here before. Nothing is signed with it.
 const legacySecret = "jwt-legacy"
 
-// keyring opens the replicated token keys. Which there are is read from the
-// state each time, so that a key counts from the entry that adds it
-// to the one that drops it; only the unsealing is remembered, by the node.
-type keyring struct{ node *node.Node }
-
 // legacy gives the key of tokens without kid, errKeyless when there is none. It is
 // read as the cluster has it, so that one that was deleted opens nothing more on any node.
-func (k *keyring) legacy(ctx context.Context) ([]byte, error) {
-	v, err := k.node.Read(ctx, node.Linearizable)
-	if err != nil {
-		return nil, err
-	}
-	defer v.Close()
-	s, ok := v.Secret(legacySecret)
-	if !ok {
+func (t *tokens) legacy(ctx context.Context) ([]byte, error) {
+	secret, err := t.node.Secret(ctx, legacySecret)
+	if errors.Is(err, node.ErrNoSecret) {
 		return nil, errKeyless
 	}
-	return k.open(node.SecretPurpose(legacySecret), s)
+	return secret, err
 }
 
 // secret gives the key of an id as how sees it, errKeyless when there is none.
-func (k *keyring) secret(ctx context.Context, how node.Consistency, kid string) ([]byte, error) {
+func (t *tokens) secret(ctx context.Context, how node.Consistency, kid string) ([]byte, error) {
 	if kid == "" {
-		return k.legacy(ctx)
+		return t.legacy(ctx)
 	}
 	for _, how := range []node.Consistency{how, node.Linearizable} { // one that is missing may just not have arrived yet
-		s, ok, err := k.find(ctx, how, kid)
+		v, err := t.node.Read(ctx, how)
 		if err != nil {
 			return nil, err
 		}
+		s, ok := v.SecretOf(fsm.UseJWT, kid)
+		v.Close()
 		if ok {
-			return k.open(useJWT, s)
+			return t.open(s)
 		}
 	}
 	return nil, errKeyless
 }
 
 // newest gives the key to sign with: the last one added, the same on every node.
-func (k *keyring) newest(ctx context.Context) (kid string, secret []byte, err error) {
+func (t *tokens) newest(ctx context.Context) (kid string, secret []byte, err error) {
 	var last fsm.Secret
 	for _, how := range []node.Consistency{node.Stale, node.Linearizable} {
-		secrets, err := k.list(ctx, how)
+		v, err := t.node.Read(ctx, how)
 		if err != nil {
 			return "", nil, err
 		}
-		for _, s := range secrets {
+		for _, s := range v.Secrets(fsm.UseJWT) {
 			if s.CreatedAt > last.CreatedAt || s.CreatedAt == last.CreatedAt && s.ID > last.ID {
 				last = s
 			}
 		}
+		v.Close()
 		if last.ID != "" {
-			secret, err := k.open(useJWT, last)
+			secret, err := t.open(last)
 			return last.ID, secret, err
 		}
 	}
 	return "", nil, fsm.Refuse(fsm.Unavailable, "the cluster has not begun yet; try again in a moment")
 }
 
-func (k *keyring) find(ctx context.Context, how node.Consistency, kid string) (s fsm.Secret, ok bool, err error) {
-	v, err := k.node.Read(ctx, how)
-	if err != nil {
-		return s, false, err
-	}
-	defer v.Close()
-	s, ok = v.SecretOf(useJWT, kid)
-	return s, ok, nil
-}
-
-func (k *keyring) list(ctx context.Context, how node.Consistency) ([]fsm.Secret, error) {
-	v, err := k.node.Read(ctx, how)
-	if err != nil {
-		return nil, err
-	}
-	defer v.Close()
-	return v.Secrets(useJWT), nil
-}
-
-func (k *keyring) open(purpose string, s fsm.Secret) ([]byte, error) {
-	secret, err := k.node.Unseal(purpose, s.Sealed)
+func (t *tokens) open(s fsm.Secret) ([]byte, error) {
+	secret, err := t.node.Unseal(fsm.UseJWT, s.Sealed)
 	if err != nil {
 		return nil, fmt.Errorf("token key %s: %w", s.ID, err)
 	}

@@ -107,7 +107,7 @@ func TestToken_CarriesNoMoreThanItNeeds(t *testing.T) {
 }
 
 func TestVerified_IsBounded(t *testing.T) {
-	v := newVerified()
+	v := newCache[string, claims](cacheHalf)
 	v.put("regular", claims{user: "u"})
 	for i := range 3 * cacheHalf {
 		v.put(fmt.Sprint(i), claims{})

@@ -28,8 +28,8 @@ var authRoutes = []route{
 		answer: `{"user_id": "u_a2b3c4d5e6f7g2h3i4j5", "token": "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsxIn0.e30.c2ln", "plan": "free",
 			"is_new": true}`,
 	}),
-	on("POST", "/auth/refresh", user, 200, (*Server).refresh, &spec{
-		id: "refresh", summary: "A new token; the old one stays valid until it expires", reads: true,
+	onView("POST", "/auth/refresh", user, 200, (*Server).refresh, &spec{
+		id: "refresh", summary: "A new token; the old one stays valid until it expires",
 		about:   "Writes nothing; each call signs another token. A revoked user is refused with FORBIDDEN.",
 		returns: "A new token",
 		answer:  `{"token": "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsxIn0.e30.c2ln"}`,
@@ -103,15 +103,9 @@ func (s *Server) signIn(c *call, call signingIn) (out client.SignedIn, err error
 }
 
 // refresh issues another token; the old one stays good until it expires.
-func (s *Server) refresh(c *call, _ nothing) (out client.FreshToken, err error) {
-	if _, err := c.view(); err != nil {
-		return out, err
-	}
-	token, err := s.issue(c, c.user)
-	if err != nil {
-		return out, err
-	}
-	return client.FreshToken{Token: token}, nil
+func (s *Server) refresh(c *call, _ *fsm.View, _ nothing) (out client.FreshToken, err error) {
+	out.Token, err = s.issue(c, c.user)
+	return out, err
 }
 
 // issue signs a token for as long as the settings say.

@@ -61,9 +61,9 @@
 //     block the machine or lose some. The machine only says "job j changed"; the
 //     stream reads the history from where it is, so it can be neither out of
 //     order nor incomplete, and resumes on any node.
-//   - client's types for settings, disks and the list of backups, as for all other bodies: programs are compiled against those, and they
-//     differ from what a node needs. client.Settings has times as texts and leaves out what is empty, client.Disk writes zero times, and
-//     client.Backups keeps epochs as raw JSON. TestWire_TwinsHaveTheSameMembers holds each pair together.
+//   - client's types for disks and the list of backups, as for all other bodies: programs are compiled against those, and they
+//     differ from what a node needs. client.Disk writes zero times, and client.Backups keeps epochs as raw JSON.
+//     TestWire_TwinsHaveTheSameMembers holds each pair together.
 //   - slices.SortFunc for what is in an answer: it is compiled anew for each type, 25 KB a time. sort.Slice is one function.
 //   - unknown members refused in requests: the app and the worker in the field may
 //     send more than we read. A known member of a wrong type is refused.

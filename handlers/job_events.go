@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"sync"
 	"time"
@@ -13,8 +14,6 @@ import (
 	"github.com/fasthttp/websocket"
 	"github.com/go-json-experiment/json"
 	"github.com/valyala/fasthttp"
-
-	"github.com/akfldk1028/stoker/client"
 )
 
 // streamWrite is how long a client may take to receive one event before it
@@ -45,13 +44,17 @@ func (s *Server) events(c *call, in streamOf) (none sent, err error) {
 	return c.stream(func(o outlet) error { return f.run(s.parked, first, o.send, o.beat) })
 }
 
+// streams sets the headers of an answer that is no envelope.
+func (c *call) streams(media string) {
+	c.http.SetContentType(media)
+	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+}
+
 // stream answers with Server-Sent Events, those that run sends. Of the call only
 // what is copied here may be touched while it runs: the request is over.
 func (c *call) stream(run func(outlet) error) (sent, error) {
 	conn, log, id := c.http.Conn(), c.s.log, c.id
-	c.http.SetStatusCode(fasthttp.StatusOK)
-	c.http.SetContentType("text/event-stream")
-	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	c.streams("text/event-stream")
 	c.http.Response.Header.Set("X-Accel-Buffering", "no") // nginx would hold events back
 	if c.http.IsHead() {
 		c.http.Response.SkipBody = true
@@ -76,11 +79,15 @@ type outlet struct {
 }
 
 // send sends one event. Without an id the client keeps the last one.
-func (o outlet) send(name, id string, body []byte) error {
-	if id != "" {
-		fmt.Fprintf(o.w, "id: %s\n", id)
+func (o outlet) send(e event) error {
+	body, err := json.Marshal(e.Body, wire)
+	if err != nil {
+		return fmt.Errorf("stream: render %s: %w", e.Name, err)
 	}
-	fmt.Fprintf(o.w, "event: %s\ndata: %s\n\n", name, body)
+	if e.ID != "" {
+		fmt.Fprintf(o.w, "id: %s\n", e.ID)
+	}
+	fmt.Fprintf(o.w, "event: %s\ndata: %s\n\n", e.Name, body)
 	return o.flush()
 }
 
@@ -125,10 +132,10 @@ func (s *Server) websocket(c *call, in socketOf) (none sent, err error) {
 	}
 	id := c.id
 	err = up.Upgrade(c.http, func(conn *websocket.Conn) {
-		if !s.sockets.enter() {
+		if !s.sockets.TryAcquire(1) {
 			return
 		}
-		defer s.sockets.leave()
+		defer s.sockets.Release(1)
 		if err := f.socket(conn, first); err != nil && !errors.Is(err, errGone) && !errors.Is(err, errRevoked) {
 			s.log.Warn("stream ended early", keyRequest, id, keyError, err)
 		}
@@ -170,8 +177,8 @@ func (f *feed) socket(conn *websocket.Conn, first []event) error {
 	defer reader.Wait()
 	defer conn.Close()
 
-	send := func(name, id string, body []byte) error {
-		text, err := json.Marshal(client.StreamMessage{ID: id, Event: name, Data: body})
+	send := func(e event) error {
+		text, err := json.Marshal(e, wire)
 		if err != nil {
 			return err
 		}
@@ -203,48 +210,6 @@ func (f *feed) socket(conn *websocket.Conn, first []event) error {
 	return err
 }
 
-// sockets counts the WebSockets, which fasthttp forgets once they are upgraded.
-// It is a wait group that takes nobody in once somebody waits.
-type sockets struct {
-	mu      sync.Mutex
-	open    int
-	drained chan struct{} // not nil: nobody enters; closed when the last one has left
-}
-
-// enter counts a socket in, unless the server is leaving.
-func (s *sockets) enter() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.drained != nil {
-		return false
-	}
-	s.open++
-	return true
-}
-
-func (s *sockets) leave() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.open--; s.open == 0 && s.drained != nil {
-		close(s.drained)
-	}
-}
-
-// drain takes nobody in any more and waits for those that are there.
-func (s *sockets) drain(ctx context.Context) error {
-	s.mu.Lock()
-	if s.drained == nil {
-		s.drained = make(chan struct{})
-		if s.open == 0 {
-			close(s.drained)
-		}
-	}
-	drained := s.drained
-	s.mu.Unlock()
-	select {
-	case <-drained:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+// allSockets is the size of the semaphore that counts WebSockets, which fasthttp forgets once they are upgraded. A shutdown acquires
+// all of it: so it waits for those that are open, and no other gets in.
+const allSockets = math.MaxInt64

@@ -365,7 +365,7 @@ func TestStream_forBrowsers(t *testing.T) {
 			t.Errorf("%s: %d %s", what, status, text)
 		}
 	}
-	kid, secret, err := h.server.jwt.keys.newest(t.Context())
+	kid, secret, err := h.server.jwt.newest(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package handlers
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"strconv"
@@ -11,17 +10,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/queue"
 )
 
 // event is one message of a stream. ID is the position in the job's history
-// behind which the stream goes on; "" for what is in no history.
+// behind which the stream goes on; "" for what is in no history. As JSON it is a client.StreamMessage.
 type event struct {
-	ID   string `json:"id"`
+	ID   string `json:"id,omitempty"`
 	Name string `json:"event"`
 	Body any    `json:"data"`
 }
@@ -50,20 +47,13 @@ func eventID(epoch uint64, m fsm.Mark) string {
 
 // parseEventID reads what eventID wrote.
 func parseEventID(id string) (epoch uint64, m fsm.Mark, err error) {
-	wrong := invalid("Last-Event-ID", "is not a position of ours; send one back as it was received")
 	cut := strings.LastIndexByte(id, '-')
-	if cut < 0 {
-		return 0, m, wrong
+	epoch, index, err1 := parseToken(id[:max(cut, 0)])
+	ordinal, err2 := strconv.ParseUint(id[cut+1:], 16, 32)
+	if err1 != nil || err2 != nil {
+		return 0, m, invalid("Last-Event-ID", "is not a position of ours; send one back as it was received")
 	}
-	ordinal, err := strconv.ParseUint(id[cut+1:], 16, 32)
-	if err != nil {
-		return 0, m, wrong
-	}
-	m.Ordinal = uint32(ordinal)
-	if epoch, m.Index, err = parseToken(id[:cut]); err != nil {
-		return 0, m, wrong
-	}
-	return epoch, m, nil
+	return epoch, fsm.Mark{Index: index, Ordinal: uint32(ordinal)}, nil
 }
 
 // newFeed opens a job for a stream and gives what is to be sent first:
@@ -187,12 +177,13 @@ func (f *feed) revoked() bool {
 // run sends events until the job has ended, ctx is done, the client has gone or
 // its user is revoked.
 // beat is called when nothing happened for a while.
-func (f *feed) run(ctx context.Context, first []event, send func(name, id string, body []byte) error, beat func() error) error {
+func (f *feed) run(ctx context.Context, first []event, send func(event) error, beat func() error) error {
 	defer f.s.count.park(parkedStream)()
-	w := f.s.watch.on(f.job)
-	defer w.close()
-	busy := follower{queue: f.s.cfg.Queue, job: f.job}
-	defer busy.done.Wait()
+	wake, stop := f.s.watch.on(f.job)
+	defer stop()
+	var progress chan queue.Percents // nil until the job runs: before, there is nothing to ask for
+	var following sync.WaitGroup
+	defer following.Wait()
 	ctx, leave := f.s.guests.enter(ctx, "user "+f.user)
 	defer leave()
 	if f.revoked() { // between the look that let it in and the line above
@@ -202,11 +193,7 @@ func (f *feed) run(ctx context.Context, first []event, send func(name, id string
 	defer still.Stop()
 	for events := first; ; {
 		for _, e := range events {
-			body, err := json.Marshal(e.Body, wire)
-			if err != nil {
-				return fmt.Errorf("stream: render %s: %w", e.Name, err)
-			}
-			if err := send(e.Name, e.ID, body); err != nil {
+			if err := send(e); err != nil {
 				return err
 			}
 		}
@@ -220,8 +207,9 @@ func (f *feed) run(ctx context.Context, first []event, send func(name, id string
 		if f.over {
 			return nil
 		}
-		if f.live {
-			busy.begin(ctx)
+		if f.live && progress == nil {
+			progress = make(chan queue.Percents)
+			following.Go(func() { f.follow(ctx, progress) })
 		}
 		select {
 		case <-ctx.Done():
@@ -229,8 +217,8 @@ func (f *feed) run(ctx context.Context, first []event, send func(name, id string
 				return errRevoked
 			}
 			return nil
-		case <-w.wake:
-		case p := <-busy.news:
+		case <-wake:
+		case p := <-progress:
 			events = f.shown.event(p)
 		case <-still.C:
 			if err := beat(); err != nil {
@@ -276,31 +264,14 @@ func (s shown) event(p queue.Percents) []event {
 	return []event{{Name: "progress", Body: out}}
 }
 
-// follower asks for a job's progress on behalf of one stream, and ends with it.
-type follower struct {
-	queue *queue.Queue
-	job   string
-	news  chan queue.Percents // nil until it has begun
-	done  sync.WaitGroup
-}
-
-// begin starts asking, once: before the job runs there is nothing to ask for.
-func (f *follower) begin(ctx context.Context) {
-	if f.news != nil {
-		return
-	}
-	f.news = make(chan queue.Percents)
-	f.done.Go(func() { f.follow(ctx) })
-}
-
-// follow hands on what is newest, at its pace, until ctx ends.
-func (f *follower) follow(ctx context.Context) {
+// follow hands on the newest of the job's progress, at its pace, until ctx ends.
+func (f *feed) follow(ctx context.Context, news chan<- queue.Percents) {
 	for version := uint64(0); ; {
-		p, err := f.queue.Progress(ctx, f.job, version)
+		p, err := f.s.cfg.Queue.Progress(ctx, f.job, version)
 		if err == nil && p.Version > version { // else there was nothing, or no leader: asked again
 			version = p.Version
 			select {
-			case f.news <- p:
+			case news <- p:
 			case <-ctx.Done():
 				return
 			}
@@ -315,59 +286,28 @@ func (f *follower) follow(ctx context.Context) {
 
 // watchers wakes the streams of the jobs that changed. It carries no events:
 // a stream reads those from the history, so that a slow one holds up nobody.
-type watchers struct {
-	mu    sync.Mutex
-	byJob map[string]map[*watcher]struct{}
-}
-
-// watcher is one stream that waits.
-type watcher struct {
-	wake chan struct{} // holds one signal: more say no more
-	job  string
-	in   *watchers
-}
+type watchers struct{ subscribers[chan struct{}] }
 
 // everyJob is watched by who wants to hear of every change, of whatever it is.
 const everyJob = ""
 
-func newWatchers() *watchers { return &watchers{byJob: map[string]map[*watcher]struct{}{}} }
-
-// on watches a job until the watcher is closed. Whoever calls it must read the
+// on watches a job until stop is called. Whoever calls it must read the
 // history after this, not before, or lose what came between.
-func (w *watchers) on(job string) *watcher {
-	one := &watcher{wake: make(chan struct{}, 1), job: job, in: w}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.byJob[job] == nil {
-		w.byJob[job] = map[*watcher]struct{}{}
-	}
-	w.byJob[job][one] = struct{}{}
-	return one
-}
-
-func (o *watcher) close() {
-	o.in.mu.Lock()
-	defer o.in.mu.Unlock()
-	delete(o.in.byJob[o.job], o)
-	if len(o.in.byJob[o.job]) == 0 {
-		delete(o.in.byJob, o.job)
-	}
+func (w *watchers) on(job string) (wake chan struct{}, stop func()) {
+	wake = make(chan struct{}, 1) // holds one signal: more say no more
+	return wake, w.add(job, wake)
 }
 
 // changed is told by the machine after a batch became visible; it never blocks.
 func (w *watchers) changed(c fsm.Changes) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	jobs := c.Jobs
 	if c.Told || c.Restored {
 		jobs = append(slices.Clip(jobs), everyJob)
 	}
-	for _, job := range jobs {
-		for one := range w.byJob[job] {
-			select {
-			case one.wake <- struct{}{}:
-			default:
-			}
+	w.each(jobs, func(wake chan struct{}) {
+		select {
+		case wake <- struct{}{}:
+		default:
 		}
-	}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -96,12 +97,12 @@ func fenceOf(path string) uint64 {
 
 func TestProgress_EndsWithItsStream(t *testing.T) {
 	h := newHouse(t)
-	f := follower{queue: h.server.cfg.Queue, job: h.signUp("free").queued(1)}
+	f := feed{s: h.server, job: h.signUp("free").queued(1)}
 	ctx, cancel := context.WithCancel(t.Context())
-	f.begin(ctx)
-	f.begin(ctx)
+	var following sync.WaitGroup
+	following.Go(func() { f.follow(ctx, nil) })
 	cancel()
-	f.done.Wait()
+	following.Wait()
 }
 
 func TestShown_TellsWhatIsNew(t *testing.T) {

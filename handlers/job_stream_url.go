@@ -28,7 +28,7 @@ func (s *Server) streamURLs(c *call, in at[jobID]) (out client.StreamURLs, err e
 	if err != nil {
 		return out, err
 	}
-	kid, secret, err := s.jwt.keys.newest(c)
+	kid, secret, err := s.jwt.newest(c)
 	if err != nil {
 		return out, err
 	}
@@ -60,7 +60,7 @@ func (c *call) authenticateStream(signature string) error {
 		c.guessed()
 		return forged
 	}
-	secret, err := c.s.jwt.keys.secret(c, node.Stale, parts[1])
+	secret, err := c.s.jwt.secret(c, node.Stale, parts[1])
 	if err == nil && !hmac.Equal([]byte(given), []byte(signStream(secret, c.param("id"), says))) {
 		err = errForged
 	}

@@ -2,7 +2,5 @@
 
 package handlers
 
-import ()
-
 // descriptors is how many this process may have; 0: nobody knows.
 func descriptors() uint64 { return 0 }

@@ -3,7 +3,10 @@ package handlers
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -11,58 +14,74 @@ import (
 // errRevoked ends what was begun by somebody who was revoked meanwhile.
 var errRevoked = errors.New("revoked")
 
+// subscribers are those who wait for news, by a key. The zero value is empty.
+type subscribers[T any] struct {
+	mu sync.Mutex
+	by map[string]map[*T]struct{}
+}
+
+// add subscribes until remove is called.
+func (s *subscribers[T]) add(key string, one T) (remove func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.by == nil {
+		s.by = map[string]map[*T]struct{}{}
+	}
+	if s.by[key] == nil {
+		s.by[key] = map[*T]struct{}{}
+	}
+	s.by[key][&one] = struct{}{}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.by[key], &one)
+		if len(s.by[key]) == 0 {
+			delete(s.by, key)
+		}
+	}
+}
+
+// each calls tell, which must not block, for the subscribers of the keys.
+func (s *subscribers[T]) each(keys []string, tell func(T)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, key := range keys {
+		for one := range s.by[key] {
+			tell(*one)
+		}
+	}
+}
+
+func (s *subscribers[T]) keys() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.by))
+}
+
 // guests are the requests that stay: streams and parked polls. When their
 // holder is revoked they end, on every node as soon as it has heard of it.
 type guests struct {
-	mu sync.Mutex
-	by map[string]map[*guest]struct{}
+	subscribers[context.CancelCauseFunc]
 }
-
-type guest struct{ leave context.CancelCauseFunc }
-
-func newGuests() *guests { return &guests{by: map[string]map[*guest]struct{}{}} }
 
 // enter gives a context that ends with errRevoked when the holder is revoked.
 // Call leave when the request ends.
 func (g *guests) enter(ctx context.Context, holder string) (_ context.Context, leave func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	one := &guest{cancel}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.by[holder] == nil {
-		g.by[holder] = map[*guest]struct{}{}
-	}
-	g.by[holder][one] = struct{}{}
+	remove := g.add(holder, cancel)
 	return ctx, func() {
 		cancel(nil)
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		delete(g.by[holder], one)
-		if len(g.by[holder]) == 0 {
-			delete(g.by, holder)
-		}
+		remove()
 	}
 }
 
 // changed is told by the machine after a batch became visible; it never blocks.
 func (g *guests) changed(c fsm.Changes) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, holder := range c.Revoked {
-		g.end(holder)
-	}
+	holders := c.Revoked
 	if c.Restored { // whatever was revoked on the way here: they come back and are asked again
-		for holder := range g.by {
-			g.end(holder)
-		}
+		holders = g.keys()
 	}
-}
-
-// end sends a holder's guests away. mu is held.
-func (g *guests) end(holder string) {
-	for one := range g.by[holder] {
-		one.leave(errRevoked)
-	}
+	g.each(holders, func(cancel context.CancelCauseFunc) { cancel(errRevoked) })
 }
 
 // errDraining ends the polls that are parked at a node that is to be left alone.
@@ -71,40 +90,25 @@ var errDraining = errors.New("draining")
 // polls is the context under which polls for work are parked. It ends when the
 // operator has the node left alone, and another begins when it is back.
 type polls struct {
-	mu  sync.Mutex
-	ctx context.Context
-	end context.CancelCauseFunc
+	now atomic.Pointer[context.Context]
 }
 
-func (p *polls) begin(ctx context.Context) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.ctx, p.end = context.WithCancelCause(ctx)
+func (p *polls) begin(ctx context.Context) (end context.CancelCauseFunc) {
+	ctx, end = context.WithCancelCause(ctx)
+	p.now.Store(&ctx)
+	return end
 }
 
-func (p *polls) context() context.Context {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.ctx
-}
-
-func (p *polls) stop() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.end(errDraining)
-}
+func (p *polls) context() context.Context { return *p.now.Load() }
 
 // watchDraining turns the operator's word into the end of the polls, and back.
-func (s *Server) watchDraining() {
-	for {
-		if s.node.AwaitDraining(s.work, true) != nil {
-			return
-		}
-		s.polls.stop()
+func (s *Server) watchDraining(end context.CancelCauseFunc) {
+	for s.node.AwaitDraining(s.work, true) == nil {
+		end(errDraining)
 		if s.node.AwaitDraining(s.work, false) != nil {
 			return
 		}
-		s.polls.begin(s.parked)
+		end = s.polls.begin(s.parked)
 	}
 }
 

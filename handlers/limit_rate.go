@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"math"
 	"net"
 	"net/netip"
@@ -38,18 +39,12 @@ type throttle struct {
 }
 
 func newThrottle(l Limits) *throttle {
-	or := func(n, otherwise int) int {
-		if n == 0 {
-			return otherwise
-		}
-		return n
-	}
 	return &throttle{
 		proxies: l.TrustedProxies,
-		signUps: newBuckets[netip.Prefix](or(l.SignUps, 60), time.Minute, 0.5),
-		address: newBuckets[netip.Prefix](or(l.Address, 100), time.Second, 4),
-		user:    newBuckets[string](or(l.User, 50), time.Second, 4),
-		guesses: newBuckets[netip.Prefix](or(l.WrongTokens, 60), time.Minute, 0.5),
+		signUps: newBuckets[netip.Prefix](cmp.Or(l.SignUps, 60), time.Minute, 0.5),
+		address: newBuckets[netip.Prefix](cmp.Or(l.Address, 100), time.Second, 4),
+		user:    newBuckets[string](cmp.Or(l.User, 50), time.Second, 4),
+		guesses: newBuckets[netip.Prefix](cmp.Or(l.WrongTokens, 60), time.Minute, 0.5),
 	}
 }
 
@@ -66,15 +61,11 @@ func (c *call) limitAddress(line route) error {
 	if !counted {
 		return nil
 	}
-	if wait := c.s.live.Load().throttle.address.take(at, time.Now()); wait > 0 {
-		return tooMuch(wait, "your address sends too many requests")
+	t := c.s.live.Load().throttle
+	if err := tooMuch(t.address.take(at, time.Now()), "your address sends too many requests"); err != nil || !line.signsIn() {
+		return err
 	}
-	if line.signsIn() {
-		if wait := c.s.live.Load().throttle.signUps.take(at, time.Now()); wait > 0 {
-			return tooMuch(wait, "your address signs in too often")
-		}
-	}
-	return nil
+	return tooMuch(t.signUps.take(at, time.Now()), "your address signs in too often")
 }
 
 // limitUser refuses a user who asks too much.
@@ -82,10 +73,7 @@ func (c *call) limitUser() error {
 	if _, counted := c.counted(); !counted || c.user == "" {
 		return nil
 	}
-	if wait := c.s.live.Load().throttle.user.take(c.user, time.Now()); wait > 0 {
-		return tooMuch(wait, "you send too many requests")
-	}
-	return nil
+	return tooMuch(c.s.live.Load().throttle.user.take(c.user, time.Now()), "you send too many requests")
 }
 
 // mayGuess refuses an address that has shown too many wrong tokens.
@@ -94,10 +82,7 @@ func (c *call) mayGuess() error {
 	if !counted {
 		return nil
 	}
-	if wait := c.s.live.Load().throttle.guesses.look(at, time.Now()); wait > 0 {
-		return tooMuch(wait, "your address has shown too many tokens that open nothing")
-	}
-	return nil
+	return tooMuch(c.s.live.Load().throttle.guesses.look(at, time.Now()), "your address has shown too many tokens that open nothing")
 }
 
 // guessed counts a wrong token.
@@ -113,7 +98,11 @@ func (c *call) counted() (netip.Prefix, bool) {
 	return source(at), at.IsValid() && !at.IsLoopback()
 }
 
+// tooMuch refuses who has to wait.
 func tooMuch(wait time.Duration, what string) error {
+	if wait <= 0 {
+		return nil
+	}
 	r := fsm.Refuse(rateLimited, "%s; come back in %v", what, wait.Round(time.Second))
 	r.RetryAfter = int(math.Ceil(wait.Seconds()))
 	return r
@@ -123,19 +112,56 @@ func tooMuch(wait time.Duration, what string) error {
 // 200 bytes each.
 const bucketsHalf = 16384
 
-// buckets are token buckets by key, in two generations as in verified: whoever
-// calls often keeps its bucket, and a flood of others costs a bounded memory.
+// cache is a bounded map in two generations: when the young one is full the old one is dropped whole. That needs no
+// bookkeeping, and whoever calls often stays in it through a flood of others.
+type cache[K comparable, V any] struct {
+	half       int // entries of a generation
+	mu         sync.Mutex
+	young, old map[K]V
+}
+
+func newCache[K comparable, V any](half int) *cache[K, V] {
+	return &cache[K, V]{half: half, young: map[K]V{}}
+}
+
+func (c *cache[K, V]) get(key K) (V, bool) {
+	c.mu.Lock()
+	v, young := c.young[key]
+	ok := young
+	if !young {
+		v, ok = c.old[key]
+	}
+	c.mu.Unlock()
+	if ok && !young {
+		v = c.put(key, v)
+	}
+	return v, ok
+}
+
+// put keeps a value, unless another caller was faster, and returns the one that is kept.
+func (c *cache[K, V]) put(key K, v V) V {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first, ok := c.young[key]; ok {
+		return first
+	}
+	if len(c.young) >= c.half {
+		c.old, c.young = c.young, map[K]V{}
+	}
+	c.young[key] = v
+	return v
+}
+
+// buckets are token buckets by key.
 type buckets[K comparable] struct {
+	*cache[K, *rate.Limiter]
 	rate  rate.Limit
 	burst int
-
-	mu         sync.Mutex
-	young, old map[K]*rate.Limiter
 }
 
 // newBuckets holds n in a time, and so many times' worth at once. n below 0: no limit.
 func newBuckets[K comparable](n int, in time.Duration, atOnce float64) *buckets[K] {
-	b := &buckets[K]{rate: rate.Inf, young: map[K]*rate.Limiter{}}
+	b := &buckets[K]{rate: rate.Inf, cache: newCache[K, *rate.Limiter](bucketsHalf)}
 	if n > 0 {
 		b.rate = rate.Limit(float64(n) / in.Seconds())
 		b.burst = max(1, int(float64(n)*atOnce))
@@ -161,28 +187,15 @@ func (b *buckets[K]) look(key K, now time.Time) time.Duration {
 	if b.rate == rate.Inf {
 		return 0
 	}
-	lack := 1 - b.of(key).TokensAt(now)
-	if lack <= 0 {
-		return 0
-	}
+	lack := max(0, 1-b.of(key).TokensAt(now))
 	return time.Duration(lack / float64(b.rate) * float64(time.Second))
 }
 
 func (b *buckets[K]) of(key K) *rate.Limiter {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if one, ok := b.young[key]; ok {
+	if one, ok := b.get(key); ok {
 		return one
 	}
-	one, ok := b.old[key]
-	if !ok {
-		one = rate.NewLimiter(b.rate, b.burst)
-	}
-	if len(b.young) >= bucketsHalf {
-		b.old, b.young = b.young, map[K]*rate.Limiter{}
-	}
-	b.young[key] = one
-	return one
+	return b.put(key, rate.NewLimiter(b.rate, b.burst))
 }
 
 // address is where a call comes from. Behind a proxy that is trusted it is what

@@ -85,16 +85,6 @@ func (c *call) located(job string, fence uint64, results []fsm.ItemResult) error
 	return nil
 }
 
-// storeTrouble is what is wrong with the store outside; "" for nothing, and where
-// there is none.
-func (s *Server) storeTrouble(ctx context.Context) string {
-	outside := s.cfg.Objects.Outside()
-	if outside == nil {
-		return ""
-	}
-	return outside.Trouble(ctx)
-}
-
 // storeStatus is the store outside for the operator; nil: there is none.
 func (s *Server) storeStatus(ctx context.Context) *client.OutsideStore {
 	outside := s.cfg.Objects.Outside()

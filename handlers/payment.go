@@ -38,8 +38,8 @@ var paymentRoutes = []route{
 		example: `{"product": "price_1MoBy5LkdIwHu7ixZhnattbh", "quantity": 1}`,
 		answer:  `{"url": "https://checkout.stripe.com/c/pay/cs_test_a1"}`,
 	}),
-	on("GET", "/admin/payments", adminRead, 200, (*Server).adminPayments, &spec{
-		id: "adminPayments", summary: "Payments, newest first", reads: true,
+	onView("GET", "/admin/payments", adminRead, 200, (*Server).adminPayments, &spec{
+		id: "adminPayments", summary: "Payments, newest first",
 		about: "With open=true those that are not booked, and the events of providers that nobody here has understood.",
 		answer: `{"payments": [{"provider": "stripe", "id": "pi_1", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "product": "price_1", "quantity": 1,
 			"price": "4.99 EUR", "credits": 100, "taken_back": 0, "spent": 0, "booked": true, "problem": "",
@@ -191,17 +191,13 @@ func (m *paymentMark) parse(text string) error {
 
 type paymentsOf struct {
 	User   string      `query:"user" doc:"only this user's"`
-	Open   yes         `query:"open" schema:"boolean" doc:"only those that are not booked"`
+	Open   bool        `query:"open" schema:"boolean" doc:"only those that are not booked"`
 	Cursor paymentMark `query:"cursor" schema:"string" doc:"where the last page ended"`
 	Limit  lines       `query:"limit" doc:"50 at most"`
 }
 
 // adminPayments lists payments, newest first.
-func (s *Server) adminPayments(c *call, in paymentsOf) (out paged[client.PaymentPage], err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) adminPayments(c *call, v *fsm.View, in paymentsOf) (out paged[client.PaymentPage], err error) {
 	var from *fsm.Payment
 	if in.Cursor.id != "" {
 		p, ok := v.PaymentOf(in.Cursor.provider, in.Cursor.id)
@@ -210,7 +206,7 @@ func (s *Server) adminPayments(c *call, in paymentsOf) (out paged[client.Payment
 		}
 		from = &p
 	}
-	rows := v.Payments("", bool(in.Open), from)
+	rows := v.Payments("", in.Open, from)
 	if in.User != "" && !in.Open {
 		rows = withAliases(v, in.User, func(user string) iter.Seq[fsm.Payment] { return v.Payments(user, false, from) }, func(a, b fsm.Payment) bool {
 			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.ID, b.ID)) > 0
@@ -218,8 +214,7 @@ func (s *Server) adminPayments(c *call, in paymentsOf) (out paged[client.Payment
 	}
 	for p := range rows {
 		if n := len(out.List.Payments); n == in.Limit.most() {
-			last := out.List.Payments[n-1].Provider + " " + out.List.Payments[n-1].ID
-			out.Next = &last
+			out.Next = new(out.List.Payments[n-1].Provider + " " + out.List.Payments[n-1].ID)
 			break
 		}
 		out.List.Payments = append(out.List.Payments, paymentOf(p))

@@ -89,6 +89,9 @@ func TestStripe(t *testing.T) {
 	}
 	s.good(200, signed("whsec_1", `{"id":"evt_3","type":"issuing_card.created","created":1700000000,"data":{"object":{"id":"ic_1"}}}`))
 	s.good(200, signed("whsec_1", `{"id":"evt_4","type":"customer.created","created":1700000000,"data":{"object":{"id":"cus_1"}}}`))
+	if e := s.bad(fsm.ValidationFailed, s.operate("GET", "/admin/payments?open=yes", nil)).Error; !strings.HasPrefix(e.Message, "open: ") {
+		t.Errorf("the refusal names another parameter: %s", e.Message)
+	}
 	open := s.good(200, s.operate("GET", "/admin/payments?open=true", nil)).Data
 	if len(open["payments"].([]any)) != 1 || len(open["unread"].([]any)) != 1 {
 		t.Errorf("what is open: %v", open)

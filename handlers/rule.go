@@ -12,32 +12,28 @@ const (
 	maxText = 500
 )
 
+const exampleRule = `{"id": "r_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "name": "Warm walls",
+	"preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}, "protect": ["Grout"],
+	"created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z"}`
+
 var ruleRoutes = []route{
 	on("POST", "/rules", user, 201, (*Server).createRule, &spec{
 		id: "createRule", summary: "Save a rule", keyed: true, waits: true,
 		example: `{"name": "Warm walls", "preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}}`,
-		answer: `{"rule": {"id": "r_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "name": "Warm walls",
-			"preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}, "protect": ["Grout"],
-			"created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z"}}`,
+		answer:  `{"rule": ` + exampleRule + `}`,
 	}),
-	on("GET", "/rules", user, 200, (*Server).listRules, &spec{
-		id: "listRules", summary: "The caller's rules", reads: true,
-		answer: `{"rules": [{"id": "r_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "name": "Warm walls",
-			"preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}, "protect": ["Grout"],
-			"created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z"}]}`,
+	onView("GET", "/rules", user, 200, (*Server).listRules, &spec{
+		id: "listRules", summary: "The caller's rules",
+		answer: `{"rules": [` + exampleRule + `]}`,
 	}),
-	on("GET", "/rules/{id}", user, 200, (*Server).showRule, &spec{
-		id: "showRule", summary: "One of the caller's rules", reads: true,
-		answer: `{"rule": {"id": "r_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "name": "Warm walls",
-			"preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}, "protect": ["Grout"],
-			"created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z"}}`,
+	onView("GET", "/rules/{id}", user, 200, (*Server).showRule, &spec{
+		id: "showRule", summary: "One of the caller's rules",
+		answer: `{"rule": ` + exampleRule + `}`,
 	}),
 	on("PUT", "/rules/{id}", user, 200, (*Server).updateRule, &spec{
 		id: "updateRule", summary: "Change what is named", keyed: true, waits: true,
 		example: `{"name": "Warmer walls"}`,
-		answer: `{"rule": {"id": "r_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "name": "Warm walls",
-			"preset_id": "interior", "concepts": {"Wall": {"action": "recolor", "value": "#E8E4DA"}}, "protect": ["Grout"],
-			"created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z"}}`,
+		answer:  `{"rule": ` + exampleRule + `}`,
 	}),
 	on("DELETE", "/rules/{id}", user, 200, (*Server).deleteRule, &spec{
 		id: "deleteRule", summary: "Delete a rule and free its slot", keyed: true, waits: true,
@@ -89,6 +85,14 @@ func convert[K comparable, A, B any](in map[K]A, one func(A) B) map[K]B {
 	return out
 }
 
+// mapped converts each entry of a list. An empty list gives nil.
+func mapped[A, B any](in []A, one func(A) B) (out []B) {
+	for _, a := range in {
+		out = append(out, one(a))
+	}
+	return out
+}
+
 // createRule saves a set of changes for a preset.
 func (s *Server) createRule(c *call, in client.NewRule) (client.RuleAnswer, error) {
 	return answerRule(apply(c, fsm.CreateRule{
@@ -117,11 +121,7 @@ func (s *Server) deleteRule(c *call, in at[ruleID]) (client.RuleDeleted, error) 
 }
 
 // showRule shows one of the caller's rules.
-func (s *Server) showRule(c *call, in at[ruleID]) (out client.RuleAnswer, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
+func (s *Server) showRule(c *call, v *fsm.View, in at[ruleID]) (out client.RuleAnswer, err error) {
 	r, ok := v.Rule(c.account.ID, string(in.ID))
 	if !ok {
 		return out, noRule(string(in.ID))
@@ -130,13 +130,7 @@ func (s *Server) showRule(c *call, in at[ruleID]) (out client.RuleAnswer, err er
 }
 
 // listRules lists all of the caller's rules.
-func (s *Server) listRules(c *call, _ nothing) (out client.RuleList, err error) {
-	v, err := c.view()
-	if err != nil {
-		return out, err
-	}
-	for _, r := range v.Rules(c.account.ID) {
-		out.Rules = append(out.Rules, ruleOf(r))
-	}
+func (s *Server) listRules(c *call, v *fsm.View, _ nothing) (out client.RuleList, err error) {
+	out.Rules = mapped(v.Rules(c.account.ID), ruleOf)
 	return out, nil
 }

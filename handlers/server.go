@@ -17,6 +17,7 @@ import (
 
 	"github.com/fasthttp/router"
 	"github.com/valyala/fasthttp"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/archive"
@@ -103,8 +104,8 @@ type Server struct {
 	signing   *signing
 	doors     *doors
 	live      atomic.Pointer[live]
-	watch     *watchers
-	guests    *guests
+	watch     watchers
+	guests    guests
 	onlookers onlookers
 	crowd     crowd
 	turned    atomic.Int64 // away, since the log last told of it
@@ -121,7 +122,7 @@ type Server struct {
 	polls     polls           // parked, and ended when the node is to be left alone
 	parked    context.Context // ends when a shutdown begins
 	endParked context.CancelFunc
-	sockets   sockets
+	sockets   *semaphore.Weighted
 
 	leaving atomic.Bool
 	leave   sync.Once
@@ -142,14 +143,12 @@ func Start(cfg Config) (*Server, error) {
 	if secured != nil {
 		cfg.Listener = tls.NewListener(cfg.Listener, secured)
 	}
-	keys := &keyring{node: cfg.Node}
 	s := &Server{
 		cfg: cfg, node: cfg.Node, log: cfg.Log,
-		jwt:     &tokens{keys: keys, known: newVerified(), now: cfg.Node.Now},
+		jwt:     newTokens(cfg.Node),
 		signing: newSigning(),
 		doors:   newDoors(cfg.Node),
-		watch:   newWatchers(),
-		guests:  newGuests(),
+		sockets: semaphore.NewWeighted(allSockets),
 		desk:    query.NewDesk(),
 		archive: archive.New(cfg.Objects),
 		count:   newMetrics(cfg.Node.Metrics()),
@@ -159,11 +158,10 @@ func Start(cfg Config) (*Server, error) {
 	s.work, s.endWork = context.WithCancel(context.Background())
 	s.oidc = oidc.NewVerifier(s.work, cfg.Log)
 	s.parked, s.endParked = context.WithCancel(s.work)
-	s.polls.begin(s.parked)
 	s.refreshLive()
 	cfg.Node.Subscribe(s.settingsChanged)
 	s.refreshLive() // what was deployed between the two
-	go s.watchDraining()
+	go s.watchDraining(s.polls.begin(s.parked))
 	cfg.Node.Subscribe(s.watch.changed)
 	cfg.Node.Subscribe(s.guests.changed)
 	cfg.Node.Handle("POST "+pathUses, http.HandlerFunc(s.serveUses))
@@ -221,7 +219,7 @@ func (s *Server) shutdown(ctx context.Context) error {
 	defer s.endWork()
 	s.endParked()
 	err := s.http.ShutdownWithContext(ctx)
-	if waited := s.sockets.drain(ctx); err == nil {
+	if waited := s.sockets.Acquire(ctx, allSockets); err == nil {
 		err = waited
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	_ "embed"
@@ -70,7 +71,8 @@ func (s *Server) ready(c *call, _ nothing) (out client.Ready, err error) {
 	}
 	// All nodes use the same store: that one cannot be used is nothing to send clients
 	// to another node for.
-	return client.Ready{Ready: true, Objects: s.storeTrouble(ctx)}, nil
+	store := cmp.Or(s.storeStatus(ctx), &client.OutsideStore{})
+	return client.Ready{Ready: true, Objects: store.Trouble}, nil
 }
 
 //go:embed openapi.json.gz

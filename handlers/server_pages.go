@@ -5,7 +5,6 @@ import (
 	"embed"
 	"encoding/base64"
 	"io/fs"
-	"mime"
 	"path"
 	"strings"
 	"sync"
@@ -45,6 +44,12 @@ var sheets = sync.OnceValue(func() map[string]sheet { return load(pageFiles) })
 // without a signature.
 var moved = map[string]string{"/": "/admin/", "/admin": "/admin/", "/docs/": "/docs"}
 
+// mediaOf names the types of the files; the machine's own table may say anything.
+var mediaOf = map[string]string{
+	".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".html": "text/html; charset=utf-8",
+	".txt": "text/plain; charset=utf-8", ".svg": "image/svg+xml",
+}
+
 func load(files fs.FS) map[string]sheet {
 	out := map[string]sheet{}
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
@@ -58,20 +63,8 @@ func load(files fs.FS) map[string]sheet {
 		plain, packed := strings.CutSuffix(name, ".gz")
 		sum := sha256.Sum256(body)
 		p := sheet{
-			body: body, packed: packed, kind: mime.TypeByExtension(path.Ext(plain)),
+			body: body, packed: packed, kind: mediaOf[path.Ext(plain)],
 			tag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`, policy: dashboardPolicy,
-		}
-		switch path.Ext(plain) { // not the machine's own table, which may say anything
-		case ".js":
-			p.kind = "text/javascript; charset=utf-8"
-		case ".css":
-			p.kind = "text/css; charset=utf-8"
-		case ".html":
-			p.kind = "text/html; charset=utf-8"
-		case ".txt":
-			p.kind = "text/plain; charset=utf-8"
-		case ".svg":
-			p.kind = "image/svg+xml"
 		}
 		at := "/admin/" + strings.TrimPrefix(plain, "dashboard/")
 		if inside, is := strings.CutPrefix(plain, "apidocs/"); is {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttputil"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -233,7 +234,7 @@ func TestShutdown_BeforeItServes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{
 			cfg: Config{Listener: fasthttputil.NewInmemoryListener()}, http: &fasthttp.Server{}, served: make(chan error, 1),
-			endParked: func() {}, endWork: func() {},
+			endParked: func() {}, endWork: func() {}, sockets: semaphore.NewWeighted(allSockets),
 		}
 		ended := make(chan error)
 		go func() { ended <- s.Shutdown(t.Context()) }()

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -46,10 +47,7 @@ func (t TLS) secure(n *node.Node, log *slog.Logger) (*tls.Config, error) {
 	default:
 		m := &autocert.Manager{
 			Prompt: autocert.AcceptTOS, HostPolicy: autocert.HostWhitelist(t.Domains...), Email: t.Email,
-			Cache: acmeCache{n}, Client: &acme.Client{DirectoryURL: t.Directory, HTTPClient: &http.Client{Timeout: 30 * time.Second}},
-		}
-		if t.Directory == "" {
-			m.Client.DirectoryURL = acme.LetsEncryptURL
+			Cache: acmeCache{n}, Client: &acme.Client{DirectoryURL: cmp.Or(t.Directory, acme.LetsEncryptURL), HTTPClient: &http.Client{Timeout: 30 * time.Second}},
 		}
 		conf.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			cert, err := m.GetCertificate(hello)
