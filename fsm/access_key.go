@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"sort"
 	"strings"
 	"time"
@@ -58,10 +59,7 @@ type CreateKey struct {
 
 // apply answers with the key's row but for what is sealed.
 func (c CreateKey) apply(tx *Tx) (Secret, error) {
-	if r := c.check(); r != nil {
-		return Secret{}, r
-	}
-	if r := tx.sealed(c.SealKey); r != nil {
+	if r := cmp.Or(c.check(), tx.sealed(c.SealKey)); r != nil {
 		return Secret{}, r
 	}
 	if secrets.Has(tx, secretKey(UseObject, c.ID)) {

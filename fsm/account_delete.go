@@ -216,10 +216,7 @@ func (v *View) Erasures() []string { return values(erasures.Scan(v, "")) }
 
 // JobIDs returns the ids of all jobs of a user, those in the archive too.
 func (v *View) JobIDs(user string) (ids []string) {
-	for k := range archivedByUser.Scan(v, store.Str(user)) {
-		id, _ := k.PopStr()
-		ids = append(ids, id)
-	}
+	ids = append(ids, keyNames(archivedByUser.Scan(v, store.Str(user)))...)
 	for _, j := range jobsByUser.Scan(v, store.Str(user)) {
 		ids = append(ids, j.ID)
 	}

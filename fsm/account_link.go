@@ -25,7 +25,7 @@ type Provider struct {
 
 func (s Settings) accountFlaws(f *flaws) {
 	f.span(s.DeleteAfter, 0, maxDeleteAfter, "accounts.delete_after")
-	f.unless(len(s.SignIn) <= maxProviders, "sign_in", "at most %d are possible", maxProviders)
+	f.atMost(len(s.SignIn), maxProviders, "sign_in")
 	seen := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(s.SignIn)) {
 		p, at := s.SignIn[name], "sign_in."+name
@@ -95,10 +95,8 @@ func (i Identity) holder(r store.Reader) (user string, linked bool) {
 	if l, ok := links.Get(r, i.key()); ok {
 		return l.User, true
 	}
-	for _, u := range usersByEmail.Scan(r, emailKey(i.Provider, i.Email)) {
-		return u.ID, false
-	}
-	return "", false
+	u, _ := firstRow(usersByEmail.Scan(r, emailKey(i.Provider, i.Email)))
+	return u.ID, false
 }
 
 // mayLink refuses a second person of one provider: on a shared phone that is somebody else.
@@ -164,7 +162,7 @@ func (c SignInWith) apply(tx *Tx) (a SignedIn, err error) {
 		tx.merge(caller, &a.User)
 	}
 	l, _ := links.Get(tx, c.Identity.key())
-	c.Identity.Email = either(c.Identity.Email, l.Email)
+	c.Identity.Email = cmp.Or(c.Identity.Email, l.Email)
 	links.Put(tx.Tx, c.Identity.key(), Link{Identity: c.Identity, User: a.User.ID, At: cmp.Or(l.At, tx.wall())})
 	if holder != "" && !linked { // an address may pass to another person; from here on the subject counts
 		imported, _ := users.Get(tx, store.Str(holder))

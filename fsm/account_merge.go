@@ -143,10 +143,7 @@ func (tx *Tx) merge(from User, into *User) {
 	tx.moveCredits(&from, into)
 	into.Owes, from.Owes = into.Owes+from.Owes, 0
 	tx.movePlan(&from, into)
-	for _, rule := range rules.Scan(tx, store.Str(from.ID)) {
-		rule.User = into.ID
-		rules.Put(tx.Tx, ruleKey(into.ID, rule.ID), rule)
-	}
+	putRules(tx, into.ID, values(rules.Scan(tx, store.Str(from.ID)))...)
 	into.RuleSlots += from.RuleSlots // perhaps more than the plan allows: none is lost, and none can be added then
 	dropRules(tx, &from)
 	for _, l := range linksOf(tx, from.ID) {

@@ -84,9 +84,7 @@ func (tx *Tx) sound() *Refusal {
 		return nil
 	}
 	for _, a := range alarms.Scan(tx, "") {
-		r := Refuse(Diverged, "nodes hold different states since entry %d (%s); nothing is spent until an operator has looked: `stoker verify`", a.Index, a.Why)
-		r.RetryAfter = 60
-		return r
+		return Refuse(Diverged, "nodes hold different states since entry %d (%s); nothing is spent until an operator has looked: `stoker verify`", a.Index, a.Why).retryIn(60)
 	}
 	tx.calm = true
 	return nil

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -103,11 +104,8 @@ const (
 )
 
 func (c ArchiveJobs) apply(tx *Tx) (JobsArchived, error) {
-	if r := tx.begun(); r != nil {
-		return JobsArchived{}, r
-	}
 	s, r := c.segment(tx)
-	if r != nil {
+	if r := cmp.Or(tx.begun(), r); r != nil {
 		return JobsArchived{}, r
 	}
 	// from here on nothing may refuse
@@ -198,11 +196,8 @@ func bondOf(r store.Reader, j Job) Bond {
 	case !nothing(leasesByJob.Scan(r, store.Str(j.ID))):
 		return BondLease
 	}
-	end := Mark{}
-	for _, e := range history.Backward(r, store.Str(j.ID), "") {
-		end = Mark{Index: e.Index, Ordinal: e.Ordinal}
-		break
-	}
+	last, _ := firstRow(history.Backward(r, store.Str(j.ID), ""))
+	end := Mark{Index: last.Index, Ordinal: last.Ordinal}
 	for _, h := range hooks.Scan(r, "") {
 		if end.Follows(h.At) {
 			return BondWebhook
@@ -244,11 +239,8 @@ func (c CompactSegment) apply(tx *Tx) (s ArchiveSegment, err error) {
 }
 
 func nextSegment(tx *Tx) uint64 {
-	for k := range segments.Backward(tx, "", "") {
-		n, _ := k.PopUint()
-		return n + 1
-	}
-	return 1
+	last, _ := firstRow(segments.Backward(tx, "", ""))
+	return last.Number + 1
 }
 
 // isSegment says whether a key of the archive's bucket is a segment's: then its
@@ -459,11 +451,7 @@ type JobRecord struct {
 // jobTables are those with rows that are one job's, in the order of a record.
 // What else names a job goes before it (dead letters, leases), or behind it: the
 // ledger, which is its user's ([FoldLedger]), and objects, which retention forgets.
-var jobTables = []interface {
-	Name() string
-	Raw(r store.Reader, prefix store.Key) iter.Seq2[store.Key, []byte]
-	Delete(tx *store.Tx, k store.Key)
-}{jobs, items, history}
+var jobTables = []anyTable{jobs, items, history}
 
 // jobRecord gives a job's record; nil if there is no such job.
 func jobRecord(r store.Reader, id string) []byte {
@@ -528,24 +516,21 @@ func (j *JobRecord) read(table string, raw []byte) error {
 	case jobs.Name():
 		return decoder.Unmarshal(raw, &j.Job)
 	case items.Name():
-		var it Item
-		err := decoder.Unmarshal(raw, &it)
-		j.Items = append(j.Items, it)
-		return err
+		return appendDecoded(&j.Items, raw)
 	case history.Name():
-		var e Event
-		err := decoder.Unmarshal(raw, &e)
-		j.Steps = append(j.Steps, e)
-		return err
+		return appendDecoded(&j.Steps, raw)
 	}
 	return nil
+}
+
+func appendDecoded[V any](list *[]V, raw []byte) error {
+	*list = append(*list, *new(V))
+	return decoder.Unmarshal(raw, &(*list)[len(*list)-1])
 }
 
 // dropJob deletes all rows of a job.
 func dropJob(tx *Tx, id string) {
 	for _, t := range jobTables {
-		for k := range t.Raw(tx, store.Str(id)) {
-			t.Delete(tx.Tx, k)
-		}
+		deleteAll(tx, t, store.Str(id))
 	}
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"strings"
 	"time"
@@ -56,13 +57,10 @@ func (tx *Tx) audit(p *Proposal, name string, refused *Refusal) {
 		return
 	}
 	d := tx.deed
-	if d.Action == "" {
-		d.Action = name
-	}
 	index, ordinal := tx.position()
 	row := Audited{
 		Index: index, Ordinal: ordinal, At: tx.wall(), Who: strings.TrimPrefix(who, " "),
-		Action: d.Action, Subject: d.Subject, Detail: tx.said(d.Detail), Request: p.RequestID, Until: tx.now() + auditLife,
+		Action: cmp.Or(d.Action, name), Subject: d.Subject, Detail: tx.said(d.Detail), Request: p.RequestID, Until: tx.now() + auditLife,
 	}
 	if refused != nil {
 		row.Code = refused.Code
@@ -114,10 +112,7 @@ func (c Note) apply(*Tx) (Noted, error) {
 	if c.Action == "" {
 		return Noted{}, invalid("action", "must not be empty")
 	}
-	if r := tooLong("action", c.Action, c.Subject, c.Detail); r != nil {
-		return Noted{}, r
-	}
-	return Noted{}, nil
+	return Noted{}, tooLong("action", c.Action, c.Subject, c.Detail).err()
 }
 
 func (c Note) deed() deed {

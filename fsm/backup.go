@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/akfldk1028/stoker/store"
 )
@@ -31,7 +30,7 @@ type Backup struct {
 
 // ID is the backup's name on the wire.
 func (b Backup) ID() string {
-	return "bk_" + strconv.FormatUint(b.Index, 10) + "_" + strconv.FormatUint(uint64(b.Ordinal), 10)
+	return fmt.Sprintf("bk_%d_%d", b.Index, b.Ordinal)
 }
 
 var backups = store.NewTable[Backup]("backups") // (index, ordinal)
@@ -162,12 +161,10 @@ func (c Restored) apply(tx *Tx) (Epoch, error) {
 	endLeases(tx)
 	endSessions(tx)
 	endOrigins(tx)
-	for k := range members.Scan(tx, "") {
-		members.Delete(tx.Tx, k) // who starts says so
-	}
+	deleteAll(tx, members, "") // who starts says so
 	forgetJoinTokens(tx)
 	if c.Why == FromBackup {
-		forgetDeparted(tx)
+		deleteAll(tx, graves, "") // all nodes are new, whatever they are called
 	}
 	for _, id := range c.Gone {
 		graves.Put(tx.Tx, store.Str(id), tombstone{By: tx.by, At: tx.wall()})
@@ -177,9 +174,7 @@ func (c Restored) apply(tx *Tx) (Epoch, error) {
 		hold(tx, staged, c.Hold)
 	}
 	if c.SealedCA != nil {
-		for k := range secrets.Scan(tx, store.Str(UseCA)) {
-			secrets.Delete(tx.Tx, k)
-		}
+		deleteAll(tx, secrets, store.Str(UseCA))
 		putSecret(tx, UseCA, Secret{ID: "ca", Sealed: c.SealedCA})
 		trusts.Delete(tx.Tx, trustKey) // a CA that was taking over belongs to the old cluster
 	}
@@ -219,12 +214,8 @@ func endSessions(tx *Tx) {
 // endOrigins forgets who has numbered proposals: no process of the old epoch may
 // have one applied, and none of the new one was there.
 func endOrigins(tx *Tx) {
-	for k := range origins.Scan(tx, "") {
-		origins.Delete(tx.Tx, k)
-	}
-	for k := range answers.Scan(tx, "") {
-		answers.Delete(tx.Tx, k)
-	}
+	deleteAll(tx, origins, "")
+	deleteAll(tx, answers, "")
 	for k, t := range timers.Scan(tx, "") {
 		if t.Kind == originSilent {
 			timers.Delete(tx.Tx, k)

@@ -98,9 +98,7 @@ func (u User) absent(r store.Reader) *Refusal {
 	case Left:
 		return movedTo(r, u.ID)
 	case Arriving:
-		refusal := Refuse(Unavailable, "this user is just coming from another cell; try again in a moment")
-		refusal.RetryAfter = moveRetry
-		return refusal
+		return Refuse(Unavailable, "this user is just coming from another cell; try again in a moment").retryIn(moveRetry)
 	}
 	return nil
 }
@@ -108,9 +106,7 @@ func (u User) absent(r store.Reader) *Refusal {
 // frozen refuses what would change a user that may not change.
 func (u User) frozen(r store.Reader) *Refusal {
 	if u.Away == Leaving {
-		refusal := Refuse(Unavailable, "this user is just moved to another cell; try again in a moment")
-		refusal.RetryAfter = moveRetry
-		return refusal
+		return Refuse(Unavailable, "this user is just moved to another cell; try again in a moment").retryIn(moveRetry)
 	}
 	return u.absent(r)
 }
@@ -157,10 +153,7 @@ type LeaveUser struct {
 }
 
 func (c LeaveUser) apply(tx *Tx) (CellMove, error) {
-	if r := tx.begun(); r != nil {
-		return CellMove{}, r
-	}
-	if r := tooLong("user", c.User, c.To); r != nil {
+	if r := cmp.Or(tx.begun(), tooLong("user", c.User, c.To)); r != nil {
 		return CellMove{}, r
 	}
 	u, ok := users.Get(tx, store.Str(c.User))
@@ -261,9 +254,7 @@ func (c LeftUser) deed() deed {
 
 // dropRules takes a user's rules away, and its slots with them.
 func dropRules(tx *Tx, u *User) {
-	for k := range rules.Scan(tx, store.Str(u.ID)) {
-		rules.Delete(tx.Tx, k)
-	}
+	deleteAll(tx, rules, store.Str(u.ID))
 	u.RuleSlots = 0
 }
 
@@ -310,10 +301,7 @@ type MovedRow struct {
 }
 
 func (c ArriveUser) apply(tx *Tx) (CellMove, error) {
-	if r := tx.begun(); r != nil {
-		return CellMove{}, r
-	}
-	if r := c.sane(tx); r != nil {
+	if r := cmp.Or(tx.begun(), c.sane(tx)); r != nil {
 		return CellMove{}, r
 	}
 	u, known := users.Get(tx, store.Str(c.User))
@@ -453,17 +441,14 @@ func (c ArriveUser) take(tx *Tx, u *User, known bool) {
 	}
 	u.Away, u.Plan, u.Revoked = Arriving, c.Head.Plan, false
 	dropRules(tx, u)
-	for _, r := range c.Head.Rules {
-		r.User = u.ID
-		rules.Put(tx.Tx, ruleKey(u.ID, r.ID), r)
-	}
+	putRules(tx, u.ID, c.Head.Rules...)
 	u.RuleSlots = len(c.Head.Rules)
 	if tx.level() >= headLevel {
 		u.Email, u.AuthProvider = c.Head.Email, c.Head.AuthProvider
 	}
 }
 
-// carry books a row of the other cell's ledger. It has been told and counted there.
+// carry books a row of another cell's or stack's ledger. It has been told and counted there.
 func carry(tx *Tx, u *User, e MovedRow) {
 	u.Credits += e.Amount
 	index, ordinal := tx.position()
@@ -623,19 +608,15 @@ func (w *Waypoint) entries(v *View, part *ArriveUser, read ReadStretch) error {
 // jobs reads on in the user's jobs, oldest first.
 func (w *Waypoint) jobs(v *View, part *ArriveUser) (last bool) {
 	p, rows := store.Str(part.User), 0
-	from := store.Key("")
-	if w.After != (Mark{}) {
-		from = jobsByUser.Pos(w.After.key(p), "")
-	}
-	for _, j := range jobsByUser.ScanAfter(v, p, from) {
-		if !(Mark{j.Index, j.Ordinal}).Follows(w.After) {
+	for _, j := range jobsByUser.ScanAfter(v, p, jobsByUser.Pos(w.After.key(p), "")) {
+		if !j.Mark().Follows(w.After) {
 			continue
 		}
 		if rows += 1 + j.Total; rows > departItems && len(part.Jobs) > 0 {
 			return false
 		}
 		part.Jobs = append(part.Jobs, departed(v, j))
-		w.After = Mark{j.Index, j.Ordinal}
+		w.After = j.Mark()
 	}
 	return true
 }

@@ -223,7 +223,7 @@ func (v *View) checkJobs(c *Check) map[string]int {
 // beginning each that is there is told once, at its position, and in order.
 func (v *View) checkFeed(c *Check) {
 	from, kept := v.FeedFrom()
-	told, size, last := map[string]int{}, int64(0), from
+	told, size, last := map[Mark]int{}, int64(0), from
 	for k, row := range feed.Scan(v, "") {
 		size += int64(len(encode(row)))
 		index, _ := k.PopUint()
@@ -240,12 +240,12 @@ func (v *View) checkFeed(c *Check) {
 		}
 		last = ch.Mark
 		if strings.HasPrefix(ch.Event, onCredits) || ch.From != "" || ch.To != "" || ch.Action != "" {
-			told[fmt.Sprint(ch.Mark)]++
+			told[ch.Mark]++
 		}
 	}
 	expect := func(what string, index uint64, ordinal uint32) {
-		if at := (Mark{Index: index, Ordinal: ordinal}); kept && at.Follows(from) && told[fmt.Sprint(at)] != 1 {
-			c.failf("the feed tells %d times of %s at %v", told[fmt.Sprint(at)], what, at)
+		if at := (Mark{Index: index, Ordinal: ordinal}); kept && at.Follows(from) && told[at] != 1 {
+			c.failf("the feed tells %d times of %s at %v", told[at], what, at)
 		}
 	}
 	for _, e := range history.Scan(v, "") {
@@ -288,22 +288,7 @@ type Imbalance struct {
 
 // Step goes on for about as many rows; done says that the walk is over.
 func (s *Survey) Step(v *View, rows int) (done bool) {
-	stages := []func(*View, int) int{s.eachUser, s.eachObject, s.eachLetter}
-	for rows > 0 && s.stage < len(stages) {
-		if rows = stages[s.stage](v, rows); rows > 0 {
-			s.stage, s.after = s.stage+1, ""
-		}
-	}
-	return s.stage == len(stages)
-}
-
-// Each stage gives what is left of rows: nothing, unless it came to its end.
-
-func (s *Survey) eachUser(v *View, rows int) int {
-	for k, u := range users.ScanAfter(v, "", s.after) {
-		if rows <= 0 {
-			return 0
-		}
+	surveyStage(s, v, 0, users, &rows, func(u User) {
 		sum := opening(v, u.ID)
 		for _, e := range ledger.Scan(v, store.Str(u.ID)) {
 			sum += e.Amount
@@ -312,28 +297,24 @@ func (s *Survey) eachUser(v *View, rows int) int {
 		if sum != u.Credits {
 			s.Off = append(s.Off, Imbalance{User: u.ID, Credits: u.Credits, Ledger: sum})
 		}
-		s.Users, s.after, rows = s.Users+1, k, rows-1
-	}
-	return max(rows, 1)
+		s.Users++
+	})
+	surveyStage(s, v, 1, objects, &rows, func(o Object) { s.Objects, s.ObjectBytes = s.Objects+1, s.ObjectBytes+o.Size })
+	surveyStage(s, v, 2, dead, &rows, func(DeadLetter) { s.Dead++ })
+	return s.stage == 3
 }
 
-func (s *Survey) eachObject(v *View, rows int) int {
-	for k, o := range objects.ScanAfter(v, "", s.after) {
-		if rows <= 0 {
-			return 0
-		}
-		s.Objects, s.ObjectBytes = s.Objects+1, s.ObjectBytes+o.Size
-		s.after, rows = k, rows-1
+// surveyStage goes on through a table while rows are left, if the walk is at that stage. At the table's end the next stage begins.
+func surveyStage[V any](s *Survey, v *View, stage int, t *store.Table[V], rows *int, count func(V)) {
+	if s.stage != stage {
+		return
 	}
-	return max(rows, 1)
-}
-
-func (s *Survey) eachLetter(v *View, rows int) int {
-	for k := range dead.ScanAfter(v, "", s.after) {
-		if rows <= 0 {
-			return 0
+	for k, row := range t.ScanAfter(v, "", s.after) {
+		if *rows <= 0 {
+			return
 		}
-		s.Dead, s.after, rows = s.Dead+1, k, rows-1
+		count(row)
+		s.after, *rows = k, *rows-1
 	}
-	return max(rows, 1)
+	s.stage, s.after, *rows = stage+1, "", max(*rows, 1)
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,9 +112,7 @@ func (tx *Tx) publishNotes() {
 	if len(tx.notes) == 0 {
 		return
 	}
-	for rest := tx.notes; len(rest) > 0; {
-		part := rest[:min(len(rest), feedChunk)]
-		rest = rest[len(part):]
+	for part := range slices.Chunk(tx.notes, feedChunk) {
 		end := part[len(part)-1]
 		row := feedRow{Wall: tx.wall(), Clock: tx.now(), Epoch: tx.m.Epoch, Last: end.First + end.More, Notes: part}
 		feed.Add(tx.Tx, store.Uint(tx.m.Index).Uint(uint64(part[0].First)), row)
@@ -232,12 +231,8 @@ func (v *View) FeedAt(wall int64) Mark {
 	lo, hi := v.meta.FeedFrom.Index, v.meta.Index
 	for lo < hi { // the first index behind which all rows are of that time or later
 		mid := lo + (hi-lo)/2
-		at := int64(-1)
-		for _, row := range feed.ScanAfter(v, "", store.Uint(mid).Uint(uint64(lastOrdinal))) {
-			at = row.Wall
-			break
-		}
-		if at < 0 || at >= wall {
+		row, ok := firstRow(feed.ScanAfter(v, "", store.Uint(mid).Uint(uint64(lastOrdinal))))
+		if !ok || row.Wall >= wall {
 			hi = mid
 		} else {
 			lo = mid + 1
@@ -272,17 +267,6 @@ func (row feedRow) marks(index uint64) iter.Seq2[note, Mark] {
 				if !yield(n, Mark{Index: index, Ordinal: n.First + i}) {
 					return
 				}
-			}
-		}
-	}
-}
-
-// changesOf reads all that a row points at.
-func changesOf(r store.Reader, index uint64, row feedRow) iter.Seq[Change] {
-	return func(yield func(Change) bool) {
-		for n, at := range row.marks(index) {
-			if !yield(changeOf(r, row, n, at)) {
-				return
 			}
 		}
 	}

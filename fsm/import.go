@@ -71,10 +71,7 @@ type importing struct {
 var imports = store.NewTable[importing]("imports") // by user
 
 func (c Import) apply(tx *Tx) (Imported, error) {
-	if r := tx.begun(); r != nil {
-		return Imported{}, r
-	}
-	if r := c.tooMuch(); r != nil {
+	if r := cmp.Or(tx.begun(), c.tooMuch()); r != nil {
 		return Imported{}, r
 	}
 	var a Imported
@@ -303,7 +300,7 @@ func (c OldUser) again(r store.Reader, u User, s *Settings) Fate {
 	if c.Plan != u.OldPlan {
 		f.Since.Plan = c.Plan
 	}
-	f.Since.Rules = len(c.newer(r, either(u.AliasOf, u.ID)))
+	f.Since.Rules = len(c.newer(r, cmp.Or(u.AliasOf, u.ID)))
 	if !c.Settle || *f.Since == (Since{}) {
 		return f
 	}
@@ -336,15 +333,12 @@ func (c OldUser) settle(tx *Tx, since Since) {
 	if since.Credits != 0 {
 		book(tx, &u, importBooked, since.Credits, fmt.Sprintf("the other stack said %d before, and %d now", u.OldCredits, c.Credits))
 	}
-	if since.Plan != "" {
-		u.Plan = since.Plan
-	}
+	u.Plan = cmp.Or(since.Plan, u.Plan)
 	for _, rule := range c.newer(tx, u.ID) {
 		if !rules.Has(tx, ruleKey(u.ID, rule.ID)) {
 			u.RuleSlots++
 		}
-		rule.User = u.ID
-		rules.Put(tx.Tx, ruleKey(u.ID, rule.ID), rule)
+		putRules(tx, u.ID, rule)
 	}
 	c.remember(&u)
 	users.Put(tx.Tx, store.Str(u.ID), u)
@@ -398,10 +392,7 @@ func (c OldUser) take(tx *Tx, state importing) int {
 			c.remember(&u)
 		}
 		tx.say(note{Kind: noteImport, Of: u.ID, Num: 1})
-		for _, r := range c.Rules {
-			r.User = u.ID
-			rules.Put(tx.Tx, ruleKey(u.ID, r.ID), r)
-		}
+		putRules(tx, u.ID, c.Rules...)
 		if u.DeviceHash != "" {
 			devices.Put(tx.Tx, store.Str(u.DeviceHash), u.ID)
 		}
@@ -434,17 +425,8 @@ func bookOld(tx *Tx, u *User, state *importing, e OldEvent) {
 	if e.Amount == 0 && e.Type == importBooked {
 		return
 	}
-	u.Credits += e.Amount
 	state.Sum += e.Amount
-	ref := e.Ref
-	if ref == "" {
-		ref = e.ID
-	}
-	index, ordinal := tx.position()
-	ledger.Put(tx.Tx, store.Str(u.ID).Uint(index).Uint(uint64(ordinal)), LedgerEntry{
-		User: u.ID, Index: index, Ordinal: ordinal, Type: e.Type, Amount: e.Amount, Balance: u.Credits,
-		Ref: ref, At: e.At, By: importBooked, Old: e.ID,
-	})
+	carry(tx, u, MovedRow{Type: e.Type, Amount: e.Amount, Ref: cmp.Or(e.Ref, e.ID), At: e.At, By: importBooked, Old: e.ID})
 }
 
 // importedByRef finds a user's imported bookings by what they were for.
@@ -459,10 +441,7 @@ var importedByRef = store.NewIndex(ledger, "imported_by_ref", func(_ store.Key, 
 // refund. The job keeps the list, because the index forgets what moves to the archive. It is nil if the index may lack some already:
 // bookings are archived, or came from another cell.
 func bookingEntries(r store.Reader, user, job string, own uint64) (entries []uint64) {
-	if cellMoves.Has(r, store.Str(user)) {
-		return nil
-	}
-	for range broughtForward.Raw(r, store.Str(user)) {
+	if cellMoves.Has(r, store.Str(user)) || !nothing(broughtForward.Raw(r, store.Str(user))) {
 		return nil
 	}
 	for _, e := range importedByRef.Scan(r, store.Str(user).Str(job)) {
@@ -619,12 +598,4 @@ func recordOld(tx *Tx, j Job, from, to Status, at int64, detail Text) {
 func (j Job) brings(o Object) bool {
 	kind, rest, _ := strings.Cut(o.Key, "/")
 	return j.Imported != 0 && o.Fence == 0 && kind != "" && strings.HasPrefix(rest, j.User+"/"+j.ID+"/")
-}
-
-// keepBrought sets the deadline of an object of an imported job: its time counts
-// from the upload, since the job's end was long ago.
-func keepBrought(tx *Tx, r *Retention, j Job, kind string, o Object) {
-	if d := r.kinds()[kind].after(j.Status); d > 0 {
-		setTimer(tx, tx.now()+d, objectOld, objectKey(o.Bucket, o.Key).Str(o.Upload))
-	}
 }

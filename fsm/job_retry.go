@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/akfldk1028/stoker/store"
@@ -59,23 +60,19 @@ func (c KickDead) apply(tx *Tx) (Job, error) {
 	if !ok {
 		return Job{}, Refuse(JobNotFound, "no job %q", c.Job)
 	}
-	var letters []DeadLetter
+	var idxs []int
 	for _, d := range dead.Scan(tx, store.Str(c.Job)) {
 		if c.Idx < 0 || d.Idx == c.Idx {
-			letters = append(letters, d)
+			idxs = append(idxs, d.Idx)
 		}
 	}
 	switch {
-	case len(letters) == 0:
+	case len(idxs) == 0:
 		return Job{}, Refuse(NotFound, "job %s has no such dead item", c.Job)
 	case !old.Status.Ended():
 		r := Refuse(JobInvalidTransition, "job %s is %s; its dead items can be kicked when it has ended", old.ID, old.Status)
 		r.Status = old.Status
 		return Job{}, r
-	}
-	idxs := make([]int, len(letters))
-	for i, d := range letters {
-		idxs[i] = d.Idx
 	}
 	return again(tx, old, idxs, c.NewJob)
 }
@@ -97,23 +94,19 @@ const dropBatch = 1000
 func (c DropDead) deed() deed { return deed{Subject: c.Job} }
 
 func (c DropDead) apply(tx *Tx) (out DeadDropped, err error) {
-	var letters []DeadLetter
 	for _, d := range dead.Scan(tx, store.Str(c.Job)) {
 		if c.Idx >= 0 && d.Idx != c.Idx {
 			continue
 		}
-		if out.More = len(letters) == dropBatch; out.More {
+		if out.More = out.Items == dropBatch; out.More {
 			break
 		}
-		letters = append(letters, d)
+		d.forget(tx)
+		out.Items++
 	}
-	if len(letters) == 0 {
+	if out.Items == 0 {
 		return out, Refuse(NotFound, "job %s has no such dead item", c.Job)
 	}
-	for _, d := range letters {
-		d.forget(tx)
-	}
-	out.Items = len(letters)
 	return out, nil
 }
 
@@ -153,9 +146,7 @@ func (c RetryJob) apply(tx *Tx) (Job, error) {
 func again(tx *Tx, old Job, idxs []int, newJob string) (Job, error) {
 	bucket := tx.current().Bucket
 	if waiting(tx)+len(idxs) > tx.current().QueueDepth {
-		r := Refuse(QueueFull, "the queue is full; try again later")
-		r.RetryAfter = 30
-		return Job{}, r
+		return Job{}, Refuse(QueueFull, "the queue is full; try again later").retryIn(30)
 	}
 	for _, idx := range idxs {
 		if !objects.Has(tx, objectKey(bucket, old.InputKey(idx))) {
@@ -169,9 +160,7 @@ func again(tx *Tx, old Job, idxs []int, newJob string) (Job, error) {
 	// from here on nothing may refuse
 	for i, idx := range idxs {
 		o, _ := objects.Get(tx, objectKey(bucket, old.InputKey(idx)))
-		if o.File == "" {
-			o.File = o.Key
-		}
+		o.File = cmp.Or(o.File, o.Key)
 		o.Key = j.InputKey(i)
 		objects.Put(tx.Tx, objectKey(bucket, o.Key), o)
 		if d, died := dead.Get(tx, itemKey(old.ID, idx)); died {

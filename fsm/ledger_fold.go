@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"iter"
 	"slices"
@@ -70,11 +71,8 @@ const (
 )
 
 func (c FoldLedger) apply(tx *Tx) (LedgerFolded, error) {
-	if r := tx.begun(); r != nil {
-		return LedgerFolded{}, r
-	}
 	s, r := c.segment(tx)
-	if r != nil {
+	if r := cmp.Or(tx.begun(), r); r != nil {
 		return LedgerFolded{}, r
 	}
 	// from here on nothing may refuse
@@ -169,10 +167,8 @@ func (u User) moves() bool { return u.Away == Leaving || u.Away == Arriving }
 
 // opening is the balance that a user's bookings in the state begin with.
 func opening(r store.Reader, user string) int64 {
-	for _, f := range broughtForward.Backward(r, store.Str(user), "") {
-		return f.Balance
-	}
-	return 0
+	last, _ := firstRow(broughtForward.Backward(r, store.Str(user), ""))
+	return last.Balance
 }
 
 // bookings counts those of a user's whole ledger.
@@ -201,13 +197,9 @@ const BookedForward = "brought-forward"
 // Openings gives a row for each user, or with a name for that one, with the balance
 // that its bookings in the state go on from; none where the first one is there still.
 func (v *View) Openings(user string) iter.Seq[LedgerEntry] {
-	p := store.Key("")
-	if user != "" {
-		p = store.Str(user)
-	}
 	return func(yield func(LedgerEntry) bool) {
 		last := BroughtForward{}
-		for _, f := range broughtForward.Scan(v, p) {
+		for _, f := range broughtForward.Scan(v, keyOrAll(user)) {
 			if last.Rows > 0 && last.User != f.User && !yield(last.opening()) {
 				return
 			}
@@ -226,11 +218,7 @@ func (f BroughtForward) opening() LedgerEntry {
 // BroughtForward gives the stretches that have left the state, by user and oldest
 // first; with a name those of one user.
 func (v *View) BroughtForward(user string) iter.Seq[BroughtForward] {
-	p := store.Key("")
-	if user != "" {
-		p = store.Str(user)
-	}
-	return only(broughtForward.Scan(v, p))
+	return only(broughtForward.Scan(v, keyOrAll(user)))
 }
 
 // Forward finds a stretch by its user and the place of its last booking.
@@ -388,10 +376,7 @@ func ParseStretch(raw []byte) (out []LedgerEntry, err error) {
 		if table != ledger.Name() {
 			return nil
 		}
-		var e LedgerEntry
-		err := decoder.Unmarshal(raw, &e)
-		out = append(out, e)
-		return err
+		return appendDecoded(&out, raw)
 	})
 	if err == nil && len(out) == 0 {
 		err = errRecord

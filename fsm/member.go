@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -161,13 +162,7 @@ func (tx *Tx) seat(m Member) Member {
 
 // admit refuses what may not be, or stay, a member.
 func (tx *Tx) admit(c SetMember) *Refusal {
-	if r := tx.begun(); r != nil {
-		return r
-	}
-	if r := memberID(c.ID); r != nil {
-		return r
-	}
-	if r := tooLong("member", c.HTTP, c.Addr, c.Version, c.Incarnation); r != nil {
+	if r := cmp.Or(tx.begun(), memberID(c.ID), tooLong("member", c.HTTP, c.Addr, c.Version, c.Incarnation)); r != nil {
 		return r
 	}
 	if c.Addr == "" || c.Incarnation == "" {
@@ -192,14 +187,6 @@ func memberID(id string) *Refusal {
 		return invalid("id", "must not be empty")
 	}
 	return tooLong("id", id)
-}
-
-// forgetDeparted forgets who was removed: of a restored cluster all nodes are
-// new, whatever they are called.
-func forgetDeparted(tx *Tx) {
-	for k := range graves.Scan(tx, "") {
-		graves.Delete(tx.Tx, k)
-	}
 }
 
 // forgetJoinTokens forgets who was to come: the tokens name the old epoch's nodes.
@@ -266,10 +253,7 @@ func (c CreateJoinToken) deed() deed {
 }
 
 func (c CreateJoinToken) apply(tx *Tx) (JoinToken, error) {
-	if r := tx.begun(); r != nil {
-		return JoinToken{}, r
-	}
-	if r := tooLong("id", c.ID, c.For, c.Note); r != nil {
+	if r := cmp.Or(tx.begun(), tooLong("id", c.ID, c.For, c.Note)); r != nil {
 		return JoinToken{}, r
 	}
 	switch {
@@ -304,10 +288,7 @@ func (c UseJoinToken) apply(tx *Tx) (Member, error) {
 		return Member{}, r
 	}
 	t, known := joinTokens.Get(tx, store.Str(c.Token))
-	if r := t.opens(known, c.Hash, c.Member.ID); r != nil {
-		return Member{}, r
-	}
-	if r := tx.admit(c.Member); r != nil {
+	if r := cmp.Or(t.opens(known, c.Hash, c.Member.ID), tx.admit(c.Member)); r != nil {
 		return Member{}, r
 	}
 	if t.UsedBy != "" {
@@ -345,10 +326,7 @@ func (v *View) MayJoin(token string, hash []byte, node string) error {
 		return r
 	}
 	t, known := joinTokens.Get(v, store.Str(token))
-	if r := t.opens(known, hash, node); r != nil {
-		return r
-	}
-	return nil
+	return t.opens(known, hash, node).err()
 }
 
 // vacant refuses an id that is taken, or was.

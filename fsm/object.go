@@ -2,8 +2,8 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -69,19 +69,13 @@ func (c PutObject) apply(tx *Tx) (Object, error) {
 		return o, r
 	}
 	o.Fence = grantOf(tx, tx.level(), o)
-	if r := mayPut(tx, *tx.current(), tx.level(), o); r != nil {
-		return o, r
-	}
-	if r := heldByOther(tx, tx.level(), o.Fence, c.KeyName); r != nil {
+	if r := tx.mayStore(o, c.KeyName); r != nil {
 		return o, r
 	}
 	if c.If != nil && tx.level() < 3 {
 		return o, Refuse(FeatureLevel, "conditions on uploads need feature level 3")
 	}
-	if r := c.If.ofStaged(o); r != nil {
-		return o, r
-	}
-	if r := c.If.holds(tx, o.Bucket, o.Key); r != nil {
+	if r := c.If.allows(tx, o); r != nil {
 		return o, r
 	}
 	o.At, o.File, o.Segments = tx.wall(), "", nil // copies and objects of several parts are other commands
@@ -132,6 +126,11 @@ func maxUpload(r store.Reader, s Settings, level uint64, key string) int64 {
 }
 
 func tooManyBytes(limit int64) Text { return say("an upload may have %d bytes at most", limit) }
+
+// mayStore is mayPut in an entry, for an upload by the access key of that name, if any.
+func (tx *Tx) mayStore(o Object, keyName string) *Refusal {
+	return cmp.Or(mayPut(tx, *tx.current(), tx.level(), o), heldByOther(tx, tx.level(), o.Fence, keyName))
+}
 
 // mayPut refuses an upload that its job does not wait for.
 func mayPut(r store.Reader, s Settings, level uint64, o Object) *Refusal {
@@ -203,35 +202,30 @@ func parseKey(key string) (kind, job string, idx int, ok bool) {
 // publish makes what was uploaded under the item's grant the item's output. A
 // result that names no keys means those of its message.
 func publish(tx *Tx, j Job, it *Item) {
-	bucket := tx.current().Bucket
-	for _, out := range []struct {
-		named *string
-		usual string
-	}{{&it.Output, j.OutputKey(it.Idx)}, {&it.Preview, j.PreviewKey(it.Idx)}} {
-		key := *out.named
-		if key == "" {
-			key = out.usual
+	one := func(named *string, usual string) {
+		key := cmp.Or(*named, usual)
+		if o, ok := staged.Get(tx, objectKey(tx.current().Bucket, key).Uint(it.Fence)); ok && it.Fence != 0 {
+			o.unstage(tx)
+			*named = key
 		}
-		k := objectKey(bucket, key)
-		o, ok := staged.Get(tx, k.Uint(it.Fence))
-		if it.Fence == 0 || !ok {
-			continue
-		}
-		staged.Delete(tx.Tx, k.Uint(it.Fence))
-		o.Fence = 0
-		objects.Put(tx.Tx, k, o)
-		*out.named = key
 	}
+	one(&it.Output, j.OutputKey(it.Idx))
+	one(&it.Preview, j.PreviewKey(it.Idx))
+}
+
+// unstage publishes a staged object.
+func (o Object) unstage(tx *Tx) {
+	k := objectKey(o.Bucket, o.Key)
+	staged.Delete(tx.Tx, k.Uint(o.Fence))
+	o.Fence = 0
+	objects.Put(tx.Tx, k, o)
 }
 
 // dropStaged forgets what was uploaded under grants and never published.
 func dropStaged(tx *Tx, j Job) {
 	bucket := tx.current().Bucket
 	for _, prefix := range []string{"outputs", "previews"} {
-		p := store.Str(bucket).StrPrefix(fmt.Sprintf("%s/%s/%s/", prefix, j.User, j.ID))
-		for k := range staged.Scan(tx, p) {
-			staged.Delete(tx.Tx, k)
-		}
+		deleteAll(tx, staged, store.Str(bucket).StrPrefix(prefix+"/"+j.User+"/"+j.ID+"/"))
 	}
 }
 
@@ -248,11 +242,7 @@ func (c DeleteObject) apply(tx *Tx) (ObjectDeleted, error) {
 	if r := tooLong("key", c.Bucket, c.Key); r != nil {
 		return ObjectDeleted{}, r
 	}
-	if isSegment(tx, c.Bucket, c.Key) {
-		return ObjectDeleted{}, Refuse(Forbidden, "segment %s is part of the archive", c.Key)
-	}
-	objects.Delete(tx.Tx, objectKey(c.Bucket, c.Key))
-	return ObjectDeleted{}, nil
+	return DeleteObjects{Bucket: c.Bucket, Keys: []string{c.Key}}.apply(tx)
 }
 
 // Segment is one file of an object that came in several parts. Its bytes are a
@@ -352,12 +342,12 @@ func (c *Condition) holds(r store.Reader, bucket, key string) *Refusal {
 	return nil
 }
 
-// ofStaged refuses a condition on an upload under a grant.
-func (c *Condition) ofStaged(o Object) *Refusal {
+// allows refuses an object that the condition does not allow, and any condition on an upload under a grant.
+func (c *Condition) allows(r store.Reader, o Object) *Refusal {
 	if c != nil && o.Fence != 0 {
 		return invalid("if", "what is staged under a grant replaces nothing yet")
 	}
-	return nil
+	return c.holds(r, o.Bucket, o.Key)
 }
 
 // ETag is the MD5 of the bytes in hex, and of an object in parts the MD5 of the parts'
@@ -376,10 +366,7 @@ func (v *View) MayReplace(c *Condition, bucket, key string) error {
 	if c != nil && v.Level() < 3 {
 		return Refuse(FeatureLevel, "conditions on uploads need feature level 3: `stoker upgrade finalize`")
 	}
-	if r := c.holds(v, bucket, key); r != nil {
-		return r
-	}
-	return nil
+	return c.holds(v, bucket, key).err()
 }
 
 // CopyObject records an object under another key, or with other words. Both
@@ -419,26 +406,12 @@ func (c CopyObject) apply(tx *Tx) (Object, error) {
 	if c.Replace {
 		o.ContentType, o.Meta, o.Headers = c.ContentType, c.Meta, c.Headers
 	}
-	if o.File == "" {
-		o.File = c.From
-	}
+	o.File = cmp.Or(o.File, c.From)
 	if o.Key = c.To; o.File == o.Key {
 		o.File = "" // back to where its bytes were uploaded
 	}
-	if r := o.described(); r != nil {
-		return o, r
-	}
 	o.Fence = grantOf(tx, tx.level(), o)
-	if r := mayPut(tx, *tx.current(), tx.level(), o); r != nil {
-		return o, r
-	}
-	if r := heldByOther(tx, tx.level(), o.Fence, c.KeyName); r != nil {
-		return o, r
-	}
-	if r := c.If.ofStaged(o); r != nil {
-		return o, r
-	}
-	if r := c.If.holds(tx, o.Bucket, o.Key); r != nil {
+	if r := cmp.Or(o.described(), tx.mayStore(o, c.KeyName), c.If.allows(tx, o)); r != nil {
 		return o, r
 	}
 	o.At = tx.wall()

@@ -63,12 +63,9 @@ func publishNamed(tx *Tx, res ItemResult) {
 		for _, o := range staged.Scan(tx, k) {
 			last = o
 		}
-		if last.Upload == "" {
-			continue
+		if last.Upload != "" {
+			last.unstage(tx)
 		}
-		staged.Delete(tx.Tx, k.Uint(last.Fence))
-		last.Fence = 0
-		objects.Put(tx.Tx, k, last)
 	}
 }
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -18,10 +19,7 @@ type File struct {
 // is a copy shares the files of the key that its bytes were uploaded under.
 // Whatever refers to a file says so here: what is not said is collected.
 func (o Object) Files() []File {
-	key := o.Key
-	if o.File != "" {
-		key = o.File
-	}
+	key := cmp.Or(o.File, o.Key)
 	var files []File
 	for _, p := range o.Pieces() {
 		files = append(files, File{Bucket: o.Bucket, Key: key, Upload: p.Upload, Size: p.Size, SHA256: p.SHA256})
@@ -88,11 +86,9 @@ func (c SetHolder) apply(tx *Tx) (HolderSet, error) {
 	if r := tooLong("node", c.Node); r != nil {
 		return HolderSet{}, r
 	}
-	for _, refs := range [][]ObjectRef{c.Held, c.Lost} {
-		for _, ref := range refs {
-			if r := tooLong("key", ref.Bucket, ref.Key, ref.Upload); r != nil {
-				return HolderSet{}, r
-			}
+	for _, ref := range slices.Concat(c.Held, c.Lost) {
+		if r := tooLong("key", ref.Bucket, ref.Key, ref.Upload); r != nil {
+			return HolderSet{}, r
 		}
 	}
 	// from here on nothing may refuse

@@ -58,15 +58,13 @@ func (r *Retention) flaws(f *flaws) {
 		if !ofObjects {
 			k = r.Records
 		}
-		for _, one := range []struct {
-			name string
-			is   int64
-		}{{"done", k.Done}, {"failed", k.Failed}, {"canceled", k.Canceled}} {
-			f.unless(one.is == 0 || one.is >= leastKeep && one.is <= century, "retention."+kind+"."+one.name, "must be a minute or more, or 0s for ever")
+		for _, s := range []Status{Done, Failed, Canceled} {
+			d := k.after(s)
+			f.unless(d == 0 || d >= leastKeep && d <= century, "retention."+kind+"."+string(s), "must be a minute or more, or 0s for ever")
 		}
 	}
 	seen := map[string]bool{}
-	f.unless(len(r.Prefixes) <= maxPrefixes, "retention.prefixes", "at most %d are possible", maxPrefixes)
+	f.atMost(len(r.Prefixes), maxPrefixes, "retention.prefixes")
 	for i, p := range r.Prefixes {
 		at := fmt.Sprintf("retention.prefixes[%d]", i)
 		kind, _, inside := strings.Cut(p.Prefix, "/")
@@ -119,13 +117,13 @@ func keepFor(tx *Tx, o Object) {
 	if r == nil || o.Bucket == ArchiveBucket {
 		return
 	}
-	if kind, job, _, ofJob := parseKey(o.Key); ofJob {
-		if j, ok := jobs.Get(tx, store.Str(job)); ok && j.brings(o) {
-			keepBrought(tx, r, j, kind, o)
-		}
-		return
+	var d int64
+	if kind, job, _, ofJob := parseKey(o.Key); !ofJob {
+		d = r.of(o.Key)
+	} else if j, ok := jobs.Get(tx, store.Str(job)); ok && j.brings(o) {
+		d = r.kinds()[kind].after(j.Status) // counted from the upload, since an imported job's end was long ago
 	}
-	if d := r.of(o.Key); d > 0 {
+	if d > 0 {
 		setTimer(tx, tx.now()+d, objectOld, objectKey(o.Bucket, o.Key).Str(o.Upload))
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/fips140"
 	"crypto/md5"
 	"encoding/binary"
@@ -87,9 +88,7 @@ func (u *Upload) touch(tx *Tx) {
 func (u Upload) forget(tx *Tx) {
 	clearTimer(tx, u.Due, uploadOld, u.key())
 	uploads.Delete(tx.Tx, u.key())
-	for k := range uploadParts.Scan(tx, store.Str(u.ID)) {
-		uploadParts.Delete(tx.Tx, k)
-	}
+	deleteAll(tx, uploadParts, store.Str(u.ID))
 }
 
 // forgetUpload ends an upload that nobody went on with.
@@ -129,19 +128,13 @@ func (c CreateUpload) apply(tx *Tx) (Upload, error) {
 	}
 	u.Fence = grantOf(tx, tx.level(), u.object())
 	o := u.object()
-	if r := o.described(); r != nil {
-		return u, r
-	}
-	if r := mayPut(tx, *tx.current(), tx.level(), o); r != nil {
-		return u, r
-	}
-	if r := heldByOther(tx, tx.level(), u.Fence, c.KeyName); r != nil {
+	if r := cmp.Or(o.described(), tx.mayStore(o, c.KeyName)); r != nil {
 		return u, r
 	}
 	if uploads.Has(tx, u.key()) || !nothing(uploadParts.Scan(tx, store.Str(u.ID))) {
 		return u, invalid("upload", "the id is taken")
 	}
-	if n := len(values(uploads.Scan(tx, ""))); n >= MaxUploads {
+	if n := uploads.Len(tx, ""); n >= MaxUploads {
 		return u, invalid(FieldUploads, "%d uploads in parts are under way, the most there may be: complete or abort some (ListMultipartUploads names them)", n)
 	}
 	u.Checksum = checksumFrom(tx, u.Checksum)
@@ -163,10 +156,7 @@ func (c PutPart) apply(tx *Tx) (Part, error) {
 	if r != nil {
 		return p, r
 	}
-	if r := u.mayAdd(tx, *tx.current(), tx.level(), p); r != nil {
-		return p, r
-	}
-	if r := tooLong("part", p.Segment.Upload, p.Kind, p.Flaw); r != nil {
+	if r := cmp.Or(u.mayAdd(tx, *tx.current(), tx.level(), p), tooLong("part", p.Segment.Upload, p.Kind, p.Flaw)); r != nil {
 		return p, r
 	}
 	if p.Segment.Upload == "" || len(p.Segment.Nodes) == 0 {
@@ -215,10 +205,7 @@ func (c AbortUpload) apply(tx *Tx) (UploadAborted, error) {
 // Upload finds an upload that is under way.
 func (v *View) Upload(bucket, key, id string) (Upload, error) {
 	u, r := uploadAt(v, bucket, key, id)
-	if r != nil {
-		return u, r
-	}
-	return u, nil
+	return u, r.err()
 }
 
 // Parts gives an upload's parts with numbers above after, in order.
@@ -229,10 +216,7 @@ func (v *View) Parts(u Upload, after int) []Part {
 // MayPutPart says whether a part would be taken: asked before its bytes are
 // received, decided when they are recorded.
 func (v *View) MayPutPart(u Upload, p Part) error {
-	if r := u.mayAdd(v, v.current(), v.Level(), p); r != nil {
-		return r
-	}
-	return nil
+	return u.mayAdd(v, v.current(), v.Level(), p).err()
 }
 
 // CompleteUpload makes an object of an upload's parts. Nothing is copied: the
@@ -307,13 +291,7 @@ func (c CompleteUpload) apply(tx *Tx) (Object, error) {
 		o.Size += p.Segment.Size
 		tags = append(tags, p.Segment.MD5...)
 	}
-	if r := mayPut(tx, *tx.current(), tx.level(), o); r != nil {
-		return o, r
-	}
-	if r := c.If.ofStaged(o); r != nil {
-		return o, r
-	}
-	if r := c.If.holds(tx, o.Bucket, o.Key); r != nil {
+	if r := cmp.Or(tx.mayStore(o, ""), c.If.allows(tx, o)); r != nil {
 		return o, r
 	}
 	// from here on nothing may refuse
@@ -354,7 +332,7 @@ func (c ConfirmUpload) apply(tx *Tx) (Job, error) {
 		return j, r
 	}
 	terms, _ := settingsCache.Get(tx, store.Uint(j.Settings))
-	if r := complete(tx, &terms, j); r != nil {
+	if r := incomplete(j, func(i int) (bool, Text) { return inputOf(tx, &terms, j, i) }); r != nil {
 		return j, r
 	}
 	step(tx, &j, Uploaded, j.Budgets.Execute, "")
@@ -362,26 +340,18 @@ func (c ConfirmUpload) apply(tx *Tx) (Job, error) {
 	return j, nil
 }
 
-// complete refuses a job whose inputs are not all there and usable.
-func complete(tx *Tx, s *Settings, j Job) *Refusal {
+// incomplete refuses a job whose inputs are not all there and usable. What is there and of no use is
+// missing too: a client that knows no more than that list uploads it again.
+func incomplete(j Job, input func(idx int) (there bool, flaw Text)) *Refusal {
 	var missing []int
 	var unusable []Unusable
 	for i := range j.Total {
-		there, flaw := inputOf(tx, s, j, i)
-		if there && flaw == "" {
-			continue
-		}
-		missing = append(missing, i)
-		if there {
-			unusable = append(unusable, Unusable{i, flaw})
+		if there, flaw := input(i); !there {
+			missing = append(missing, i)
+		} else if flaw != "" {
+			missing, unusable = append(missing, i), append(unusable, Unusable{i, flaw})
 		}
 	}
-	return incomplete(j, missing, unusable)
-}
-
-// incomplete is nil when nothing is missing. What is there and of no use is
-// missing too: a client that knows no more than that list uploads it again.
-func incomplete(j Job, missing []int, unusable []Unusable) *Refusal {
 	if len(missing) == 0 {
 		return nil
 	}
@@ -407,13 +377,10 @@ func inputOf(r store.Reader, s *Settings, j Job, idx int) (there bool, flaw Text
 // flawOf says why a body of that kind, with that flaw of its own, is no input;
 // "" when it is one.
 func (s *Settings) flawOf(kind, flaw string) Text {
-	switch allowed := s.Pictures(); {
-	case !slices.Contains(allowed, kind):
+	if allowed := s.Pictures(); !slices.Contains(allowed, kind) {
 		return say("its bytes are %s; a picture is one of %s", kind, strings.Join(allowed, ", "))
-	case flaw != "":
-		return Text(flaw)
 	}
-	return ""
+	return Text(flaw)
 }
 
 // ConfirmOutside is ConfirmUpload where the pictures are in an object store
@@ -443,19 +410,13 @@ func (c ConfirmOutside) apply(tx *Tx) (Job, error) {
 		return j, r
 	}
 	s, _ := settingsCache.Get(tx, store.Uint(j.Settings))
-	var missing []int
-	var unusable []Unusable
-	for i := range j.Total {
-		at := slices.IndexFunc(c.Found, func(f Found) bool { return f.Idx == i })
-		if at < 0 {
-			missing = append(missing, i)
-			continue
+	found := func(i int) (bool, Text) {
+		if at := slices.IndexFunc(c.Found, func(f Found) bool { return f.Idx == i }); at >= 0 {
+			return true, c.Found[at].flaw(&s)
 		}
-		if flaw := c.Found[at].flaw(&s); flaw != "" {
-			missing, unusable = append(missing, i), append(unusable, Unusable{i, flaw})
-		}
+		return false, ""
 	}
-	if r := incomplete(j, missing, unusable); r != nil {
+	if r := incomplete(j, found); r != nil {
 		return j, r
 	}
 	for _, f := range c.Found {

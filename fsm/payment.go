@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -50,7 +51,7 @@ func (p *Payments) flaws(f *flaws, plans map[string]Plan) {
 	if p == nil {
 		return
 	}
-	f.unless(len(p.Products) <= maxProducts, "payments.products", "at most %d are possible", maxProducts)
+	f.atMost(len(p.Products), maxProducts, "payments.products")
 	f.unless(p.ReturnTo == "" || saneURL(p.ReturnTo), "payments.stripe.return_to", "must be an address as in https://shop.example.org/stoker, at most %d characters, without a name and password in it", maxHookURL)
 	for _, id := range slices.Sorted(maps.Keys(p.Products)) {
 		one, at := p.Products[id], "payments.products."+id
@@ -171,17 +172,13 @@ func (c BookPayment) apply(tx *Tx) (Payment, error) {
 		}
 		p = same
 	}
-	if p.At == 0 {
-		p.At = tx.wall()
-	}
+	p.At = cmp.Or(p.At, tx.wall())
 	longer := c.Until > p.Until
-	if longer {
-		p.Until = c.Until
-	}
+	p.Until = max(p.Until, c.Until)
 	if c.Paid && !p.Booked {
 		p.Paid, p.Quantity = true, max(c.Quantity, 1)
-		p.Money = either(c.Money, p.Money)
-		p.User, p.Product = either(p.User, c.User), either(p.Product, c.Product) // an operator may have named others
+		p.Money = cmp.Or(c.Money, p.Money)
+		p.User, p.Product = cmp.Or(p.User, c.User), cmp.Or(p.Product, c.Product) // an operator may have named others
 	}
 	p.Refunded = max(p.Refunded, c.Refunded)
 	if c.Disputed != nil && c.At >= p.Argued {
@@ -190,9 +187,7 @@ func (c BookPayment) apply(tx *Tx) (Payment, error) {
 	if err := tx.settle(&p, longer); err != nil || other == "" {
 		return p, err
 	}
-	if k := paymentKey(p.Provider, other); payments.Has(tx, k) {
-		payments.Delete(tx.Tx, k)
-	}
+	payments.Delete(tx.Tx, paymentKey(p.Provider, other))
 	paymentNames.Put(tx.Tx, paymentKey(p.Provider, other), p.ID)
 	return p, nil
 }
@@ -208,13 +203,6 @@ func paymentOf(r store.Reader, provider, id string) Payment {
 	return Payment{Provider: provider, ID: id}
 }
 
-func either(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
-}
-
 // settle books what a payment is worth by now and was not booked, and keeps the payment. longer says that a later end of the period has
 // become known.
 func (tx *Tx) settle(p *Payment, longer bool) error {
@@ -225,10 +213,7 @@ func (tx *Tx) settle(p *Payment, longer bool) error {
 			return r // before anything is written; the provider tells it again
 		}
 	}
-	sold := tx.current().Payments
-	if sold == nil {
-		sold = &Payments{}
-	}
+	sold := cmp.Or(tx.current().Payments, &Payments{})
 	p.Problem = ""
 	if !p.Paid {
 		p.Problem = say("no event has said that it was paid")
@@ -376,7 +361,7 @@ func (c MendPayment) apply(tx *Tx) (Payment, error) {
 	if r := tooLong("payment", c.User, c.Product); r != nil {
 		return p, r
 	}
-	p.User, p.Product = either(c.User, p.User), either(c.Product, p.Product)
+	p.User, p.Product = cmp.Or(c.User, p.User), cmp.Or(c.Product, p.Product)
 	return p, tx.settle(&p, false)
 }
 

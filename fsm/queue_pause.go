@@ -48,10 +48,7 @@ func (c PauseQueue) apply(tx *Tx) (QueuePaused, error) {
 			return QueuePaused{}, Refuse(InvalidPreset, "no preset %q", c.Preset)
 		}
 	}
-	key := store.Str(c.Preset)
-	if c.Preset == "" {
-		key = store.Str(everything)
-	}
+	key := store.Str(cmp.Or(c.Preset, everything))
 	if c.Paused {
 		pauses.Put(tx.Tx, key, pause{By: tx.by, At: tx.wall()})
 	} else {
@@ -64,14 +61,7 @@ func (c PauseQueue) apply(tx *Tx) (QueuePaused, error) {
 	return QueuePaused{pausedNow(tx)}, nil
 }
 
-func pausedNow(r store.Reader) []string {
-	out := []string{}
-	for k := range pauses.Scan(r, "") {
-		p, _ := k.PopStr()
-		out = append(out, p)
-	}
-	return out
-}
+func pausedNow(r store.Reader) []string { return keyNames(pauses.Scan(r, "")) }
 
 // PurgeQueue cancels jobs with waiting work, and refunds what was not done. One
 // entry ends at most Limit jobs, and since level 4 no more of them than make

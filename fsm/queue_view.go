@@ -160,12 +160,7 @@ func (v *View) Skipped(w Want) map[string]int {
 }
 
 // grantable says whether any user with ready work of the queue is below its cap.
-func grantable(r store.Reader, queue string) bool {
-	for range fair.Scan(r, store.Str(queue)) {
-		return true
-	}
-	return false
-}
+func grantable(r store.Reader, queue string) bool { return !nothing(fair.Scan(r, store.Str(queue))) }
 
 // Classes gives the number of ready items of each class.
 func (v *View) Classes() map[string]int {
@@ -180,11 +175,8 @@ func (v *View) Classes() map[string]int {
 // 0 if there is none.
 func (v *View) ReadySince(queue string) (since int64) {
 	for class := range v.Classes() {
-		for _, item := range aged.Scan(v, store.Str(queue).Str(class)) {
-			if since == 0 || item.Since < since {
-				since = item.Since
-			}
-			break
+		if item, ok := firstRow(aged.Scan(v, store.Str(queue).Str(class))); ok && (since == 0 || item.Since < since) {
+			since = item.Since
 		}
 	}
 	return since
@@ -194,9 +186,8 @@ func (v *View) ReadySince(queue string) (since int64) {
 // in ns of the machine's clock; false if there is none.
 func (v *View) Oldest(class, preset string) (age int64, ok bool) {
 	for _, queue := range queuesOf(preset, sorted(v.meta.Waiting)) {
-		for _, item := range aged.Scan(v, store.Str(queue).Str(class)) {
+		if item, waits := firstRow(aged.Scan(v, store.Str(queue).Str(class))); waits {
 			age, ok = max(age, v.Clock()-item.Since), true
-			break
 		}
 	}
 	return age, ok

@@ -96,6 +96,20 @@ type Field struct {
 
 func (r *Refusal) Error() string { return string(r.Code) + ": " + r.Message.String() }
 
+// err returns the refusal as an error. A nil *Refusal in an error would not be nil.
+func (r *Refusal) err() error {
+	if r == nil {
+		return nil
+	}
+	return r
+}
+
+// retryIn adds after how many seconds to ask again.
+func (r *Refusal) retryIn(seconds int) *Refusal {
+	r.RetryAfter = seconds
+	return r
+}
+
 // Refuse makes a refusal. The message is for a person and says what to do; a rule's stands in [wordings].
 func Refuse(code Code, format string, args ...any) *Refusal {
 	return &Refusal{Code: code, Message: say(format, args...)}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/akfldk1028/stoker/store"
@@ -34,6 +35,14 @@ var (
 )
 
 func ruleKey(user, id string) store.Key { return store.Str(user).Str(id) }
+
+// putRules writes rules as those of a user. The caller counts the slots.
+func putRules(tx *Tx, user string, list ...Rule) {
+	for _, r := range list {
+		r.User = user
+		rules.Put(tx.Tx, ruleKey(user, r.ID), r)
+	}
+}
 
 // CreateRule takes one of the user's rule slots.
 type CreateRule struct {
@@ -151,12 +160,7 @@ func (p Preset) check(concepts map[string]Concept, protect []string) *Refusal {
 	if len(concepts) == 0 {
 		return invalid("concepts", "name at least one of %v", p.Concepts)
 	}
-	names := make([]string, 0, len(concepts))
-	for name := range concepts {
-		names = append(names, name)
-	}
-	slices.Sort(names) // the first complaint must be the same on every node
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(concepts)) { // the first complaint must be the same on every node
 		switch {
 		case !slices.Contains(p.Concepts, name):
 			return invalid("concepts."+name, "preset %s has no such concept; it has %v", p.ID, p.Concepts)

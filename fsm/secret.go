@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 
 	"github.com/akfldk1028/stoker/store"
@@ -26,8 +27,7 @@ var (
 func (s Secret) clone() Secret {
 	s.Sealed = bytes.Clone(s.Sealed)
 	if s.Key != nil {
-		key := *s.Key
-		s.Key = &key
+		s.Key = new(*s.Key)
 	}
 	return s
 }
@@ -77,10 +77,7 @@ func (c PutSecret) apply(tx *Tx) (SecretPut, error) {
 	if len(c.Sealed) > maxSealed {
 		return SecretPut{}, invalid("value", "may have 16 KiB")
 	}
-	if r := tooLong("name", c.Name); r != nil {
-		return SecretPut{}, r
-	}
-	if r := tx.sealed(c.SealKey); r != nil {
+	if r := cmp.Or(tooLong("name", c.Name), tx.sealed(c.SealKey)); r != nil {
 		return SecretPut{}, r
 	}
 	switch {
@@ -146,11 +143,8 @@ func (c DeleteSecret) apply(tx *Tx) (SecretDeleted, error) {
 	if !ok {
 		return SecretDeleted{}, Refuse(NotFound, "no secret %.80q", c.Name)
 	}
-	if s.Until != 0 {
-		clearTimer(tx, s.Until, secretOld, key)
-	}
-	secrets.Delete(tx.Tx, key)
-	tx.changes.revoked(SecretHolder(c.Name))
+	clearTimer(tx, s.Until, secretOld, key)
+	forgetSecret(tx, key)
 	return SecretDeleted{}, nil
 }
 
@@ -222,10 +216,7 @@ func (c RollJWT) apply(tx *Tx) (JWTRolled, error) {
 	if c.ID == "" || len(c.Sealed) == 0 || secrets.Has(tx, secretKey(UseJWT, c.ID)) {
 		return JWTRolled{}, invalid("id", "a new id and a key are needed")
 	}
-	if r := tooLong("id", c.ID); r != nil {
-		return JWTRolled{}, r
-	}
-	if r := tx.sealed(c.SealKey); r != nil {
+	if r := cmp.Or(tooLong("id", c.ID), tx.sealed(c.SealKey)); r != nil {
 		return JWTRolled{}, r
 	}
 	n := secrets.Len(tx, store.Str(UseJWT))

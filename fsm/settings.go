@@ -203,6 +203,11 @@ func (f *flaws) number(n, least, most int64, field string) {
 	f.unless(n >= least && n <= most, field, "must be between %d and %d", least, most)
 }
 
+// atMost bounds the length of a list.
+func (f *flaws) atMost(n, most int, field string) {
+	f.unless(n <= most, field, "at most %d are possible", most)
+}
+
 // span keeps a time within bounds.
 func (f *flaws) span(n, least, most int64, field string) {
 	f.unless(n >= least && n <= most, field, "must be between %v and %v", spoken(least), spoken(most))
@@ -230,7 +235,7 @@ func (s Settings) flawsAt(level uint64) []Field {
 	var f flaws
 	_, free := s.Plans[firstPlan]
 	f.unless(free, "plans."+firstPlan, "is missing: it is the plan of every new user")
-	f.unless(len(s.Plans) <= maxPlans, "plans", "at most %d are possible", maxPlans)
+	f.atMost(len(s.Plans), maxPlans, "plans")
 	for _, name := range slices.Sorted(maps.Keys(s.Plans)) {
 		s.Plans[name].flaws(&f, name)
 	}
@@ -238,18 +243,16 @@ func (s Settings) flawsAt(level uint64) []Field {
 	for _, id := range slices.Sorted(maps.Keys(s.Presets)) {
 		s.Presets[id].flaws(&f, id)
 	}
-	for _, b := range []struct {
-		name string
-		is   int64
-	}{{"upload", s.Budgets.Upload}, {"execute", s.Budgets.Execute}, {"queue", s.Budgets.Queue}, {"run", s.Budgets.Run}} {
-		f.span(b.is, second, year, "budgets."+b.name)
-	}
+	f.span(s.Budgets.Upload, second, year, "budgets.upload")
+	f.span(s.Budgets.Execute, second, year, "budgets.execute")
+	f.span(s.Budgets.Queue, second, year, "budgets.queue")
+	f.span(s.Budgets.Run, second, year, "budgets.run")
 	f.span(s.LeaseTTL, 5*second, int64(time.Hour), "leases.ttl")
 	f.span(s.FirstContact, second, max(s.LeaseTTL, second), "leases.first_contact")
 	f.number(int64(s.QueueDepth), 1, 100_000_000, "limits.queue_depth")
 	f.number(s.MaxUpload, 1024, 5<<30, "limits.max_upload")
 	f.span(s.TokenLife, int64(time.Minute), century, "limits.token_life")
-	f.unless(len(s.PictureTypes) <= maxTypes, "limits.picture_types", "at most %d are possible", maxTypes)
+	f.atMost(len(s.PictureTypes), maxTypes, "limits.picture_types")
 	for i, one := range s.PictureTypes {
 		sane := strings.HasPrefix(one, "image/") && len(one) <= 100 && printable(one) && !slices.Contains(s.PictureTypes[:i], one)
 		f.unless(sane, fmt.Sprintf("limits.picture_types[%d]", i), "must be a media type as in image/jpeg, named once")
@@ -295,7 +298,7 @@ func (p Preset) flaws(f *flaws, id string) {
 	f.unless(len(p.Concepts) >= 1, at+".concepts", "must name at least one")
 	f.names(p.Concepts, at+".concepts")
 	f.names(p.Protect, at+".protect")
-	f.unless(len(p.Templates) <= maxConcepts, at+".templates", "at most %d are possible", maxConcepts)
+	f.atMost(len(p.Templates), maxConcepts, at+".templates")
 	seen := map[string]bool{}
 	for i, t := range p.Templates {
 		one := fmt.Sprintf("%s.templates[%d]", at, i)
@@ -309,7 +312,7 @@ func (p Preset) flaws(f *flaws, id string) {
 
 // names checks a list of concepts.
 func (f *flaws) names(list []string, field string) {
-	f.unless(len(list) <= maxConcepts, field, "at most %d are possible", maxConcepts)
+	f.atMost(len(list), maxConcepts, field)
 	seen := map[string]bool{}
 	for _, name := range list {
 		f.text(name, 1, 100, field)
@@ -319,20 +322,13 @@ func (f *flaws) names(list []string, field string) {
 }
 
 // saneID keeps what stands in paths, keys and tables to plain letters.
-func saneID(id string) bool {
-	for _, c := range []byte(id) {
-		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '_' || c == '-') {
-			return false
-		}
-	}
-	return len(id) >= 1 && len(id) <= 64
-}
+func saneID(id string) bool { return oldID.MatchString(id) && !strings.Contains(id, ".") }
 
 func (c *CORS) flaws(f *flaws, level uint64) {
 	if c == nil {
 		return
 	}
-	f.unless(len(c.Origins) <= maxOrigins, "cors.origins", "at most %d are possible", maxOrigins)
+	f.atMost(len(c.Origins), maxOrigins, "cors.origins")
 	for i, o := range c.Origins {
 		scheme, host, _ := strings.Cut(o, "://")
 		if level >= 4 {
@@ -344,12 +340,7 @@ func (c *CORS) flaws(f *flaws, level uint64) {
 }
 
 func printable(text string) bool {
-	for _, c := range []byte(text) {
-		if c <= ' ' || c > '~' {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(text, func(c rune) bool { return c <= ' ' || c > '~' })
 }
 
 func (r *Rates) flaws(f *flaws) {

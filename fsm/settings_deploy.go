@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,10 +71,7 @@ func (c Rollback) apply(tx *Tx) (Deployed, error) {
 
 // deploy checks settings and puts them into force, unless they are.
 func (tx *Tx) deploy(s Settings, base uint64, d Deployment) (Deployed, error) {
-	if r := tooLong("message", d.Message); r != nil {
-		return Deployed{}, r
-	}
-	if r := tooLong("author", d.Author); r != nil {
+	if r := cmp.Or(tooLong("message", d.Message), tooLong("author", d.Author)); r != nil {
 		return Deployed{}, r
 	}
 	now := *tx.current()
@@ -233,10 +231,7 @@ func (v *View) MayDeploy(s Settings, base uint64) error {
 	if err := s.TooEarly(v.Level()); err != nil {
 		return err
 	}
-	if r := mayDeploy(v, now, s, base, v.Level()); r != nil {
-		return r
-	}
-	return nil
+	return mayDeploy(v, now, s, base, v.Level()).err()
 }
 
 // SettingsOf gives an older version of the settings.

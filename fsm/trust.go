@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -29,6 +30,9 @@ const (
 )
 
 var nextPhase = map[Phase]Phase{Trusting: Signing, Signing: Settled}
+
+// Next returns the phase that follows; "" after the last.
+func (p Phase) Next() Phase { return nextPhase[p] }
 
 var trusts = store.NewTable[Trust]("trust") // one row
 
@@ -60,10 +64,7 @@ func (c RotateCA) apply(tx *Tx) (Trust, error) {
 	if len(c.Cert) == 0 || len(c.Cert) > maxCA || len(c.Sealed) == 0 || len(c.Sealed) > maxSealed {
 		return Trust{}, invalid("cert", "a certificate and its sealed key are needed, of a few KiB each")
 	}
-	if r := leftOut(c.Without); r != nil {
-		return Trust{}, r
-	}
-	if r := tx.sealed(c.SealKey); r != nil {
+	if r := cmp.Or(leftOut(c.Without), tx.sealed(c.SealKey)); r != nil {
 		return Trust{}, r
 	}
 	if t, ok := trusts.Get(tx, trustKey); ok && t.Phase != Settled {

@@ -67,10 +67,7 @@ type SignedIn struct {
 }
 
 func (c SignIn) apply(tx *Tx) (SignedIn, error) {
-	if r := tx.begun(); r != nil {
-		return SignedIn{}, r
-	}
-	if r := tooLong("device_hash", c.DeviceHash, c.NewID); r != nil {
+	if r := cmp.Or(tx.begun(), tooLong("device_hash", c.DeviceHash, c.NewID)); r != nil {
 		return SignedIn{}, r
 	}
 	if c.DeviceHash != "" {
@@ -234,10 +231,7 @@ func (v *View) Caller(id string) (User, error) {
 	if r == nil && u.Revoked && (u.Away == "" || u.Away == Leaving) {
 		r = Refuse(Forbidden, "this user has been revoked")
 	}
-	if r = cmp.Or(r, u.pending(), u.absent(v)); r != nil {
-		return u, r
-	}
-	return u, nil
+	return u, cmp.Or(r, u.pending(), u.absent(v)).err()
 }
 
 // State returns "merged", "deleting", "deleted", or "" for an account in use.

@@ -93,14 +93,7 @@ func (v *View) Replicas() int { return v.current().Replicas }
 func (v *View) Members() []Member { return values(members.Scan(v, "")) }
 
 // Removed are the node ids that were removed and may never come back.
-func (v *View) Removed() []string {
-	out := []string{}
-	for k := range graves.Scan(v, "") {
-		id, _ := k.PopStr()
-		out = append(out, id)
-	}
-	return out
-}
+func (v *View) Removed() []string { return keyNames(graves.Scan(v, "")) }
 
 // JoinTokens are those that have not expired, used ones included.
 func (v *View) JoinTokens() []JoinToken { return values(joinTokens.Scan(v, "")) }
@@ -117,10 +110,7 @@ func (v *View) User(id string) (User, bool) { return users.Get(v, store.Str(id))
 // Users gives the users by id, from after one (empty: from the first); with a
 // plan only those on it.
 func (v *View) Users(plan, after string) iter.Seq[User] {
-	from := store.Key("")
-	if after != "" {
-		from = store.Str(after)
-	}
+	from := keyOrAll(after)
 	if plan == "" {
 		return only(users.ScanAfter(v, "", from))
 	}
@@ -162,11 +152,7 @@ func (v *View) Job(id string) (Job, bool) { return jobs.Get(v, store.Str(id)) }
 // Jobs gives a user's jobs, newest first, from before a mark (zero: the newest).
 func (v *View) Jobs(user string, before Mark) iter.Seq[Job] {
 	p := store.Str(user)
-	from := store.Key("")
-	if before != (Mark{}) {
-		from = jobsByUser.Pos(before.key(p), "")
-	}
-	return only(jobsByUser.Backward(v, p, from))
+	return only(jobsByUser.Backward(v, p, jobsByUser.Pos(before.key(p), "")))
 }
 
 // Items gives a job's items in order.
@@ -245,10 +231,7 @@ func (l LeaseRow) Lost() bool { return l.Ended == endedLost || l.Ended == endedR
 // bytes are received, decided when they are recorded.
 func (v *View) MayPut(o Object) error {
 	o.Fence = grantOf(v, v.Level(), o)
-	if r := mayPut(v, v.current(), v.Level(), o); r != nil {
-		return r
-	}
-	return nil
+	return mayPut(v, v.current(), v.Level(), o).err()
 }
 
 // MaxUpload is how many bytes an upload to a key may have.
@@ -282,11 +265,54 @@ func values[V any](rows iter.Seq2[store.Key, V]) []V {
 
 func only[V any](rows iter.Seq2[store.Key, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range rows {
-			if !yield(v) {
-				return
-			}
-		}
+		rows(func(_ store.Key, v V) bool { return yield(v) })
+	}
+}
+
+// mapped yields what f makes of each row.
+func mapped[V, W any](rows iter.Seq2[store.Key, V], f func(store.Key, V) W) iter.Seq[W] {
+	return func(yield func(W) bool) {
+		rows(func(k store.Key, v V) bool { return yield(f(k, v)) })
+	}
+}
+
+// firstRow returns the first of the rows, and reads no other.
+func firstRow[V any](rows iter.Seq2[store.Key, V]) (none V, ok bool) {
+	for _, v := range rows {
+		return v, true
+	}
+	return none, false
+}
+
+// keyNames returns the string that each row's key begins with.
+func keyNames[V any](rows iter.Seq2[store.Key, V]) []string {
+	out := []string{}
+	for k := range rows {
+		name, _ := k.PopStr()
+		out = append(out, name)
+	}
+	return out
+}
+
+// keyOrAll returns the key of a name. For "" it is the empty key: the prefix of all rows, and the place before the first.
+func keyOrAll(name string) store.Key {
+	if name == "" {
+		return ""
+	}
+	return store.Str(name)
+}
+
+// anyTable is a table, whatever its rows are.
+type anyTable interface {
+	Name() string
+	Raw(r store.Reader, prefix store.Key) iter.Seq2[store.Key, []byte]
+	Delete(tx *store.Tx, k store.Key)
+}
+
+// deleteAll deletes the rows under a prefix.
+func deleteAll(tx *Tx, t anyTable, prefix store.Key) {
+	for k := range t.Raw(tx, prefix) {
+		t.Delete(tx.Tx, k)
 	}
 }
 
@@ -327,13 +353,7 @@ func (v *View) JobLines() iter.Seq[JobLine] { return only(store.Project[JobLine]
 
 // JobStatuses gives every job's status, and reads nothing else of it.
 func (v *View) JobStatuses() iter.Seq[Status] {
-	return func(yield func(Status) bool) {
-		for _, j := range store.Project[jobStatus](jobs, v, "") {
-			if !yield(j.Status) {
-				return
-			}
-		}
-	}
+	return mapped(store.Project[jobStatus](jobs, v, ""), func(_ store.Key, j jobStatus) Status { return j.Status })
 }
 
 type jobStatus struct {
@@ -379,15 +399,10 @@ type ReadyRow struct {
 
 // AllReady gives what a worker could be given now, by preset, user and turn.
 func (v *View) AllReady() iter.Seq[ReadyRow] {
-	return func(yield func(ReadyRow) bool) {
-		for k, r := range ready.Scan(v, "") {
-			ref := parseReady(k)
-			row := ReadyRow{Preset: presetIn(ref.queue), User: ref.user, Job: ref.job, Class: r.Class, Idx: ref.idx, Turn: ref.turn, Since: r.Since, Alone: r.Alone}
-			if !yield(row) {
-				return
-			}
-		}
-	}
+	return mapped(ready.Scan(v, ""), func(k store.Key, r readyItem) ReadyRow {
+		ref := parseReady(k)
+		return ReadyRow{Preset: presetIn(ref.queue), User: ref.user, Job: ref.job, Class: r.Class, Idx: ref.idx, Turn: ref.turn, Since: r.Since, Alone: r.Alone}
+	})
 }
 
 // AllLeases gives every lease that is still known, ended ones too, by fence.
@@ -405,11 +420,7 @@ func (v *View) AllSettings() iter.Seq[Settings] { return only(settings.Scan(v, "
 // ObjectsIn gives the records of published objects of a bucket, by key; with no
 // bucket those of all.
 func (v *View) ObjectsIn(bucket string) iter.Seq[Object] {
-	p := store.Key("")
-	if bucket != "" {
-		p = store.Str(bucket)
-	}
-	return only(objects.Scan(v, p))
+	return only(objects.Scan(v, keyOrAll(bucket)))
 }
 
 // DeadOf gives the dead letters of a job.

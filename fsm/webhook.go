@@ -46,7 +46,7 @@ const (
 )
 
 func (s Settings) webhookFlaws(f *flaws, level uint64) {
-	f.unless(len(s.Webhooks) <= maxWebhooks, "webhooks", "at most %d are possible", maxWebhooks)
+	f.atMost(len(s.Webhooks), maxWebhooks, "webhooks")
 	for _, name := range slices.Sorted(maps.Keys(s.Webhooks)) {
 		s.Webhooks[name].flaws(f, name, level)
 	}
@@ -217,11 +217,8 @@ func hooksAsDeployed(tx *Tx) {
 }
 
 func forgetHook(tx *Tx, h Hook) {
-	for k, d := range deliveries.Scan(tx, store.Str(h.Name)) {
-		if d.Next != 0 {
-			clearTimer(tx, d.Next, deliveryNext, k)
-		}
-		deliveries.Delete(tx.Tx, k)
+	for _, d := range deliveries.Scan(tx, store.Str(h.Name)) {
+		h.takeOff(tx, d)
 	}
 	hooks.Delete(tx.Tx, store.Str(h.Name))
 }
@@ -238,8 +235,8 @@ func countLost(tx *Tx, index uint64, row feedRow) {
 			continue
 		}
 		wants := tx.current().Webhooks[h.Name].Events
-		for c := range changesOf(tx, index, row) {
-			if c.Follows(h.At) && slices.Contains(wants, c.Event) {
+		for n, at := range row.marks(index) {
+			if at.Follows(h.At) && slices.Contains(wants, changeOf(tx, row, n, at).Event) {
 				h.Lost++
 			}
 		}
@@ -382,9 +379,7 @@ func (c ReportHook) apply(tx *Tx) (Hook, error) {
 
 // takeOff takes a delivery off the list.
 func (h *Hook) takeOff(tx *Tx, d Delivery) {
-	if d.Next != 0 {
-		clearTimer(tx, d.Next, deliveryNext, d.key())
-	}
+	clearTimer(tx, d.Next, deliveryNext, d.key())
 	if d.State == DeliveryFailed {
 		h.GivenUp--
 	} else {
@@ -467,9 +462,7 @@ func (h *Hook) giveUp(tx *Tx, d Delivery) {
 
 // due hands a delivery to the leader, from now on.
 func (d Delivery) due(tx *Tx) Delivery {
-	if d.Next != 0 {
-		clearTimer(tx, d.Next, deliveryNext, d.key())
-	}
+	clearTimer(tx, d.Next, deliveryNext, d.key())
 	d.State, d.Next = DeliveryDue, 0
 	deliveries.Put(tx.Tx, d.key(), d)
 	tx.changes.Hooks = true
@@ -483,12 +476,10 @@ func deliveryGoesOn(tx *Tx, ref store.Key) {
 		return
 	}
 	if d.State == DeliveryWaiting {
-		d.Next = 0 // the timer has fired
 		d.due(tx)
 		return
 	}
 	h, _ := hooks.Get(tx, store.Str(d.Hook))
-	d.Next = 0 // likewise
 	h.takeOff(tx, d)
 	h.Forgotten++
 	hooks.Put(tx.Tx, store.Str(h.Name), h)
@@ -540,16 +531,13 @@ func (v *View) Hook(name string) (Hook, bool) {
 // Deliveries gives a webhook's deliveries from behind a mark on, oldest first; with
 // a state those in it.
 func (v *View) Deliveries(hook string, state DeliveryState, after Mark) iter.Seq[Delivery] {
+	from := after.key(store.Str(hook))
 	if state == "" {
-		from := store.Key("")
-		if after != (Mark{}) {
-			from = deliveryKey(hook, after)
-		}
 		return only(deliveries.ScanAfter(v, store.Str(hook), from))
 	}
-	prefix, from := store.Str(hook).Str(string(state)), store.Key("")
-	if after != (Mark{}) {
-		from = deliveriesByState.Pos(prefix, deliveryKey(hook, after))
+	prefix := store.Str(hook).Str(string(state))
+	if from != "" {
+		from = deliveriesByState.Pos(prefix, from)
 	}
 	return only(deliveriesByState.ScanAfter(v, prefix, from))
 }

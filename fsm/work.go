@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/akfldk1028/stoker/store"
@@ -167,11 +168,11 @@ func (c SetPlan) rows(v outlook) int {
 
 // A payment and its refund change the plan of their user.
 func (c BookPayment) rows(v outlook) int {
-	return SetPlan{User: either(paymentOf(v, c.Provider, c.ID).User, c.User)}.rows(v)
+	return SetPlan{User: cmp.Or(paymentOf(v, c.Provider, c.ID).User, c.User)}.rows(v)
 }
 
 func (c MendPayment) rows(v outlook) int {
-	return SetPlan{User: either(c.User, paymentOf(v, c.Provider, c.ID).User)}.rows(v)
+	return SetPlan{User: cmp.Or(c.User, paymentOf(v, c.Provider, c.ID).User)}.rows(v)
 }
 
 func (c PurgeQueue) rows(v outlook) (n int) {
