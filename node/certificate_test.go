@@ -92,9 +92,9 @@ func TestCertificate_NotRenewedWithoutAKeyAndSaid(t *testing.T) {
 }
 
 func TestCertificate_ThatRanOutStopsTheStartAndSaysWhatToDo(t *testing.T) {
-	inCluster(t, keptFor(5*time.Minute), three, func(t *testing.T, c *cluster) {
+	inCluster(t, keptFor(2*time.Minute), three, func(t *testing.T, c *cluster) {
 		c.crash("n1")
-		time.Sleep(10 * time.Minute) // the others renew theirs
+		time.Sleep(3 * time.Minute) // the others renew theirs
 		for _, others := range []string{"run", "do not"} {
 			err := c.start("n1")
 			if err == nil || !strings.Contains(err.Error(), "stoker cert issue n1") || !strings.Contains(err.Error(), "stoker cert sign") {
@@ -115,7 +115,7 @@ func TestCertificate_HoldsByTheClustersClock(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	for ahead, want := range map[time.Duration]string{10 * year: "the clock of n2 is 10 years ahead of the cluster's", -25 * year: "the clock of n2 is 25 years behind the cluster's"} {
 		off := newClocks(three...)
-		inCluster(t, func(c *Config) { keptFor(10 * time.Minute)(c); off.edit(c) }, three, func(t *testing.T, c *cluster) {
+		inCluster(t, func(c *Config) { keptFor(2 * time.Minute)(c); off.edit(c) }, three, func(t *testing.T, c *cluster) {
 			c.mustGrant(c.node("n2"))
 			c.crash("n2")
 			off.set("n2", ahead)
@@ -129,7 +129,7 @@ func TestCertificate_HoldsByTheClustersClock(t *testing.T) {
 					t.Errorf("%s says %q, want %q", n.cfg.ID, says, want)
 				}
 			}
-			time.Sleep(11 * time.Minute) // certificates are renewed meanwhile
+			time.Sleep(150 * time.Second) // certificates are renewed meanwhile
 			c.bookedInTime(c.node("n2"))
 		})
 	}
