@@ -3,8 +3,13 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/akfldk1028/stoker/fsm"
 )
 
 // AskAs sends a request to a member's cluster port with the certificate of a node on this machine, which may run meanwhile: who can read
@@ -24,4 +29,34 @@ func AskAs(ctx context.Context, files IdentityFiles, id, addr string, req *http.
 		},
 	}}
 	return call(ctx, client, id, req)
+}
+
+// askInto posts to a member and decodes the answer.
+func (n *Node) askInto(ctx context.Context, member, path string, body []byte, decode func([]byte, any) error, into any) error {
+	b, err := n.ask(ctx, member, path, body)
+	if err != nil {
+		return err
+	}
+	return decode(b, into)
+}
+
+// readCBOR decodes a request of at most limit bytes. Where it cannot, it answers and returns false.
+func readCBOR(w http.ResponseWriter, r *http.Request, limit int64, into any) bool {
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err == nil {
+		err = fsm.Decode(body, into)
+	}
+	if err != nil {
+		http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
+	}
+	return err == nil
+}
+
+func writeCBOR(w http.ResponseWriter, answer any) {
+	b, err := cbor.Marshal(answer)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Write(b)
 }

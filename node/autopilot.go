@@ -22,16 +22,23 @@ func (n *Node) autopilot(ctx context.Context, term uint64) {
 		if err := n.reconcile(ctx, began); err != nil && ctx.Err() == nil {
 			n.log.Warn("the members are not as they should be; it is tried again", "err", err, "term", term)
 		}
-		next := time.After(n.cfg.Timing.Probe)
-		if len(n.roster.all()) == 1 {
-			next = nil // alone, and nobody comes without a word
-		}
-		select {
-		case <-changed:
-		case <-next:
-		case <-ctx.Done():
-		}
+		n.nextProbe(ctx, changed)
 	}
+}
+
+// nextProbe waits for Timing.Probe, and reports whether that has passed before the roster changed or ctx ended.
+func (n *Node) nextProbe(ctx context.Context, changed <-chan struct{}) bool {
+	next := time.After(n.cfg.Timing.Probe)
+	if len(n.roster.all()) == 1 {
+		next = nil // alone, and nobody comes without a word
+	}
+	select {
+	case <-next:
+		return true
+	case <-changed:
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // reconcile looks once, and brings Raft's configuration nearer to what it should be.
@@ -71,7 +78,7 @@ func (n *Node) reconcile(ctx context.Context, began time.Time) error {
 // ripe says whether a learner may have a vote: it has kept up long enough, and
 // understands what the cluster speaks.
 func (n *Node) ripe(s Seat) bool {
-	h, alive := n.peers.get(s.ID, n.fresh())
+	h, alive := n.peers.get(s.ID)
 	return alive && !s.Draining && !h.well.IsZero() && time.Since(h.well) >= n.cfg.Timing.Promote && h.level() >= n.machine.Level()
 }
 
@@ -90,7 +97,7 @@ func (n *Node) bury(ctx context.Context, seats map[string]bool, after time.Durat
 			continue
 		}
 		voters++
-		h, answers := n.peers.get(s.ID, n.fresh())
+		h, answers := n.peers.get(s.ID)
 		silent := time.Since(began)
 		if !h.at.IsZero() {
 			silent = min(silent, time.Since(h.at))
@@ -116,13 +123,13 @@ func (n *Node) bury(ctx context.Context, seats map[string]bool, after time.Durat
 func (n *Node) heir() string {
 	best, index, right := "", uint64(0), false
 	for _, s := range n.roster.all() {
-		h, alive := n.peers.get(s.ID, n.fresh())
-		if s.ID == n.cfg.ID || !s.Voter || s.Draining || !alive || h.report.Room != ample || n.roster.removed(s.ID) {
+		h, alive := n.peers.get(s.ID)
+		if s.ID == n.cfg.ID || !s.Voter || s.Draining || !alive || h.Room != ample || n.roster.removed(s.ID) {
 			continue
 		}
 		inTime := n.ClockTrouble(s.ID) == ""
-		if best == "" || inTime && !right || inTime == right && h.report.Index > index {
-			best, index, right = s.ID, h.report.Index, inTime
+		if best == "" || inTime && !right || inTime == right && h.Index > index {
+			best, index, right = s.ID, h.Index, inTime
 		}
 	}
 	return best
@@ -130,23 +137,14 @@ func (n *Node) heir() string {
 
 // Draining says whether this node is to be left alone.
 func (n *Node) Draining() bool {
-	return slices.ContainsFunc(n.roster.all(), func(s Seat) bool { return s.ID == n.cfg.ID && s.Draining })
+	s, _ := n.roster.seat(n.cfg.ID)
+	return s.Draining
 }
 
 // AwaitDraining returns when this node is, or is no longer, to be left alone, or
 // with the context's error.
 func (n *Node) AwaitDraining(ctx context.Context, draining bool) error {
-	for {
-		changed := n.roster.changed.listen()
-		if n.Draining() == draining {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	return n.roster.changed.until(ctx, func() bool { return n.Draining() == draining })
 }
 
 // seatsOf are the ids in Raft's configuration, and whether each has a vote.
@@ -186,11 +184,9 @@ type AutopilotReport struct {
 
 // Autopilot gathers. It asks nobody: of the others it says what they last said.
 func (n *Node) Autopilot() AutopilotReport {
-	v := n.machine.View()
-	a := AutopilotReport{Failed: []string{}, Behind: []string{}, Learners: []string{}, RemoveDeadAfter: time.Duration(v.Autopilot().RemoveDeadAfter)}
-	v.Close()
+	a := AutopilotReport{Failed: []string{}, Behind: []string{}, Learners: []string{}, RemoveDeadAfter: time.Duration(peek(n, (*fsm.View).Autopilot).RemoveDeadAfter)}
 	for _, s := range n.roster.all() {
-		h, alive := n.peers.get(s.ID, n.fresh())
+		h, alive := n.peers.get(s.ID)
 		switch {
 		case !s.Voter:
 			a.Learners = append(a.Learners, s.ID)

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/akfldk1028/stoker/store"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
@@ -52,10 +51,12 @@ type nursery struct {
 	path  string
 	level uint64
 
-	mu     sync.Mutex
-	birth  birth
-	empty  bool
-	levels map[string]uint64 // what the others said when they consented
+	// levels are what the others said when they consented. They are written before Raft starts, and only read after.
+	levels map[string]uint64
+
+	mu    sync.Mutex
+	birth birth
+	empty bool
 }
 
 // openNursery reads the birth file; an empty folder without one gets one.
@@ -79,21 +80,8 @@ func openNursery(dir string, empty bool, level uint64) (*nursery, error) {
 // write replaces the file; it is durable when it returns.
 func (n *nursery) write() error {
 	b, err := json.Marshal(n.birth)
-	if err != nil {
-		return err
-	}
-	tmp := n.path + ".new"
-	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-	if err != nil {
-		return fmt.Errorf("write the incarnation: %w", err)
-	}
-	_, err = f.Write(b)
-	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(tmp, n.path)
-	}
-	if err == nil {
-		err = store.SyncDir(filepath.Dir(n.path))
+		err = write(n.path, b, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write the incarnation: %w", err)
@@ -138,20 +126,6 @@ func (n *nursery) seat() error {
 	return n.write()
 }
 
-// heard keeps a member's level for the cluster's first command.
-func (n *nursery) heard(member string, level uint64) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.levels[member] = max(level, 1)
-}
-
-// said is the level a member named when it consented; 0 when it was not asked in this life.
-func (n *nursery) said(member string) uint64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.levels[member]
-}
-
 const (
 	askEvery  = 300 * time.Millisecond
 	tellEvery = 5 * time.Second
@@ -178,7 +152,7 @@ func (n *Node) consent(ctx context.Context, me birth) (map[string]string, error)
 					n.cfg.Dir, m.ID, n.cfg.ID, n.cfg.ID)
 			default:
 				saw[m.ID] = s.Incarnation
-				n.nursery.heard(m.ID, s.Level)
+				n.nursery.levels[m.ID] = max(s.Level, 1)
 			}
 		}
 		if len(silent) == 0 {
@@ -191,10 +165,8 @@ func (n *Node) consent(ctx context.Context, me birth) (map[string]string, error)
 			told = time.Now()
 			n.log.Info("a new cluster begins when all its members are there", "waiting_for", strings.Join(silent, ", "))
 		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("node: wait for %s to begin a new cluster: %w", strings.Join(silent, ", "), ctx.Err())
-		case <-time.After(askEvery):
+		if err := pause(ctx, askEvery); err != nil {
+			return nil, fmt.Errorf("node: wait for %s to begin a new cluster: %w", strings.Join(silent, ", "), err)
 		}
 	}
 }
@@ -203,10 +175,7 @@ func (n *Node) askStanding(ctx context.Context, member string) (standing, error)
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.RPC)
 	defer cancel()
 	var s standing
-	b, err := n.ask(ctx, member, pathBootstrap, nil)
-	if err == nil {
-		err = json.Unmarshal(b, &s)
-	}
+	err := n.askInto(ctx, member, pathBootstrap, nil, json.Unmarshal, &s)
 	if err == nil && s.Incarnation == "" {
 		err = errors.New("an answer without an incarnation")
 	}

@@ -30,29 +30,28 @@ const slowest = time.Minute
 // tendIdentity keeps this node's certificate from running out and follows the
 // cluster from one CA to the next, until ctx ends.
 func (n *Node) tendIdentity(ctx context.Context) {
-	pause := n.cfg.Timing.Probe
-	for {
+	for rest := n.cfg.Timing.Probe; ctx.Err() == nil; pause(ctx, rest) {
 		if err := n.tend(ctx); err == nil {
-			pause = n.cfg.Timing.Probe
+			rest = n.cfg.Timing.Probe
 		} else if ctx.Err() == nil {
 			n.log.Warn("this node's certificate is not renewed", "until", n.cfg.TLS.show().Leaf.NotAfter, "err", err)
-			pause = min(2*pause, slowest)
-		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
+			rest = min(2*rest, slowest)
 		}
 	}
+}
+
+// trust is [fsm.View.Trust] as this node has applied it.
+func (n *Node) trust() (t fsm.Trust, rotated bool) {
+	v := n.machine.View()
+	defer v.Close()
+	return v.Trust()
 }
 
 // tend does what is due. The order is what makes it safe: a CA is believed
 // before anybody shows a certificate of it, and the old one is dropped when
 // nobody shows one any more (see fsm.Trust, whose phases say when that is).
 func (n *Node) tend(ctx context.Context) error {
-	v := n.machine.View()
-	t, rotated := v.Trust()
-	v.Close()
+	t, rotated := n.trust()
 	var ca *x509.Certificate
 	if rotated {
 		var err error
@@ -95,11 +94,7 @@ func (c *credentials) from(ca *x509.Certificate) bool { return c.issuer != nil &
 func (n *Node) renew(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.Patience)
 	defer cancel()
-	key, err := pki.NewKey()
-	if err != nil {
-		return err
-	}
-	request, err := pki.Request(key, n.cfg.ID)
+	keyPEM, request, err := newRequest(n.cfg.ID)
 	if err != nil {
 		return err
 	}
@@ -116,16 +111,25 @@ func (n *Node) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keyPEM, err := pki.EncodeKey(key)
-	if err != nil {
-		return err
-	}
 	if err := n.cfg.TLS.replace(n.cfg.ID, signed, keyPEM); err != nil {
 		return err
 	}
 	now := n.cfg.TLS.show().Leaf
 	n.log.Info("this node has a new certificate", "serial", now.SerialNumber.Text(16), "until", now.NotAfter)
 	return nil
+}
+
+// newRequest makes a key for a node, and the request for its certificate.
+func newRequest(id string) (keyPEM, request []byte, err error) {
+	key, err := pki.NewKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	if request, err = pki.Request(key, id); err != nil {
+		return nil, nil, err
+	}
+	keyPEM, err = pki.EncodeKey(key)
+	return keyPEM, request, err
 }
 
 const maxRequest = 16 << 10 // bytes of a certificate request
@@ -148,7 +152,7 @@ func (n *Node) serveSign(w http.ResponseWriter, r *http.Request) {
 // IssueCertificate signs a certificate for a member that cannot have its own
 // renewed: it was away for too long. It gives the CAs to be believed as well.
 func (n *Node) IssueCertificate(ctx context.Context, request []byte, id string, opts ...Option) (certPEM, caPEM []byte, err error) {
-	if !slices.ContainsFunc(n.Members(), func(s Seat) bool { return s.ID == id }) {
+	if _, ok := n.roster.seat(id); !ok {
 		return nil, nil, fsm.Refuse(fsm.NotFound, "no member %.80q", id)
 	}
 	if _, err := pki.CheckRequest(request); err != nil {
@@ -166,7 +170,7 @@ func (n *Node) IssueCertificate(ctx context.Context, request []byte, id string, 
 	if certPEM, err = n.signNode(request, id); err != nil {
 		return nil, nil, err
 	}
-	return certPEM, pki.EncodeCerts(n.cfg.TLS.trusted()...), nil
+	return certPEM, n.cfg.TLS.trustedPEM(), nil
 }
 
 // Certificates is how the cluster stands with its certificates.
@@ -209,11 +213,9 @@ func (c *credentials) certified() (der []byte, issuer string, trusts []string) {
 
 // Certificates gathers. It asks nobody: of the others it says what they last said.
 func (n *Node) Certificates() Certificates {
-	v := n.machine.View()
-	t, rotated := v.Trust()
-	v.Close()
+	t, rotated := n.trust()
 	out := Certificates{
-		Phase: fsm.Settled, CAPEM: string(pki.EncodeCerts(n.cfg.TLS.trusted()...)),
+		Phase: fsm.Settled, CAPEM: string(n.cfg.TLS.trustedPEM()),
 		Without: []string{}, WaitingFor: []string{}, Nodes: []Certificate{},
 	}
 	if ca, err := n.authority(); err == nil {
@@ -471,11 +473,14 @@ func prepare(path string, text []byte, mode os.FileMode) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-func rename(path string) error {
-	if err := os.Rename(path+waiting, path); err != nil {
+func rename(path string) error { return renameSynced(path+waiting, path) }
+
+// renameSynced renames within a folder; it is durable when it returns.
+func renameSynced(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return store.SyncDir(filepath.Dir(path))
+	return store.SyncDir(filepath.Dir(to))
 }
 
 // writePair replaces certificate and key.
@@ -561,12 +566,7 @@ func SignOffline(o Offline) (until time.Time, err error) {
 	ca, err := &pki.Authority{}, errors.New("node: neither the state nor ca_key_sealed holds a CA's key")
 	for _, s := range sealed {
 		var key []byte
-		for _, seal := range o.SealKeys {
-			if key, err = Unseal(seal, fsm.UseCA, s); err == nil {
-				break
-			}
-		}
-		if err == nil {
+		if key, err = unsealAny(o.SealKeys, fsm.UseCA, s); err == nil {
 			ca, err = pki.OpenAuthority(key, cas)
 		}
 		if err == nil {

@@ -50,18 +50,11 @@ func (n *Node) RotateCA(ctx context.Context, without []string, opts ...Option) (
 
 // canLeaveBehind refuses names that are no members', and too many.
 func (n *Node) canLeaveBehind(without []string) error {
-	voters, left := 0, 0
 	seats := n.Members()
-	for _, s := range seats {
-		if s.Voter {
-			voters++
-			if !slices.Contains(without, s.ID) {
-				left++
-			}
-		}
-	}
+	voters := votes(seats, nil)
+	left := votes(slices.DeleteFunc(seats, func(s Seat) bool { return slices.Contains(without, s.ID) }), nil)
 	for _, id := range without {
-		if !slices.ContainsFunc(seats, func(s Seat) bool { return s.ID == id }) {
+		if _, ok := n.roster.seat(id); !ok {
 			return wrong("without", "%q is no member; `stoker cert status` lists them", id)
 		}
 	}
@@ -86,9 +79,7 @@ const caCheck = time.Hour
 func (n *Node) replaceCA(ctx context.Context, _ uint64) {
 	told, checked := "", time.Time{}
 	for ctx.Err() == nil {
-		v := n.machine.View()
-		t, rotated := v.Trust()
-		v.Close()
+		t, rotated := n.trust()
 		switch {
 		case rotated && t.Phase != fsm.Settled:
 			if late := strings.Join(n.late(t), ", "); late != "" {
@@ -96,10 +87,10 @@ func (n *Node) replaceCA(ctx context.Context, _ uint64) {
 					n.log.Info("a new CA is taking over", "phase", t.Phase, "waiting_for", late)
 				}
 				told = late
-			} else if _, err := Apply(ctx, n, fsm.StepCA{CA: fsm.AuthorityID(t.CA), To: after(t.Phase), Without: t.Without}, By("system")); err != nil {
-				n.log.Warn("the new CA's next phase", "phase", after(t.Phase), "err", err)
+			} else if _, err := Apply(ctx, n, fsm.StepCA{CA: fsm.AuthorityID(t.CA), To: t.Phase.Next(), Without: t.Without}, By("system")); err != nil {
+				n.log.Warn("the new CA's next phase", "phase", t.Phase.Next(), "err", err)
 			} else {
-				n.log.Info("a new CA is taking over", "phase", after(t.Phase))
+				n.log.Info("a new CA is taking over", "phase", t.Phase.Next())
 			}
 		case time.Since(checked) >= caCheck:
 			checked = time.Now()
@@ -107,18 +98,8 @@ func (n *Node) replaceCA(ctx context.Context, _ uint64) {
 				n.log.Warn("the cluster's CA runs out and is not replaced; see `stoker cert status`", "err", err)
 			}
 		}
-		select {
-		case <-time.After(n.cfg.Timing.Probe):
-		case <-ctx.Done():
-		}
+		pause(ctx, n.cfg.Timing.Probe)
 	}
-}
-
-func after(p fsm.Phase) fsm.Phase {
-	if p == fsm.Trusting {
-		return fsm.Signing
-	}
-	return fsm.Settled
 }
 
 // late are the members that a new CA waits for: those that have not done their
@@ -142,12 +123,11 @@ func (n *Node) late(t fsm.Trust) (ids []string) {
 }
 
 // heardOf is what a member said of itself lately; this node too.
-func (n *Node) heardOf(id string) (report, bool) {
+func (n *Node) heardOf(id string) (h heard, fresh bool) {
 	if id == n.cfg.ID {
-		return n.report(), true
+		return heard{report: n.report(), at: time.Now()}, true
 	}
-	h, fresh := n.peers.get(id, freshFor*n.cfg.Timing.Probe)
-	return h.report, fresh
+	return n.peers.get(id)
 }
 
 // renewCA brings a new CA when the present one would cut short the certificates

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -22,8 +21,7 @@ var errOutOfTime = errors.New("certificate out of its time")
 
 // outOfTime names both causes where a certificate fails for the time alone.
 func outOfTime(err error, leaf *x509.Certificate, at time.Time) error {
-	var invalid x509.CertificateInvalidError
-	if !errors.As(err, &invalid) || invalid.Reason != x509.Expired {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); !ok || invalid.Reason != x509.Expired {
 		return err
 	}
 	id, _ := pki.NodeID(leaf)
@@ -71,7 +69,7 @@ func (n *Node) askTime(ctx context.Context) bool {
 	for {
 		answers := make(chan bool, len(seats))
 		for _, s := range seats {
-			n.wg.Go(func() { answers <- s.ID != n.cfg.ID && n.askDate(ctx, s.ID) == nil })
+			n.wg.Go(func() { answers <- s.ID != n.cfg.ID && n.askDate(ctx, s.ID) })
 		}
 		known := 1
 		for range seats {
@@ -82,9 +80,7 @@ func (n *Node) askTime(ctx context.Context) bool {
 		if known > len(seats)/2 && known > 1 {
 			return true
 		}
-		select {
-		case <-time.After(joinEvery):
-		case <-ctx.Done():
+		if pause(ctx, joinEvery) != nil {
 			return false
 		}
 	}
@@ -92,22 +88,17 @@ func (n *Node) askTime(ctx context.Context) bool {
 
 // askDate reads a member's clock where it serves those without a certificate: any answer
 // there says when it was made. The member proves who it is by a certificate that held once.
-func (n *Node) askDate(ctx context.Context, id string) error {
-	var all []error
+func (n *Node) askDate(ctx context.Context, id string) (told bool) {
 	for _, addr := range n.roster.addrsOf(id) {
-		date, err := n.dateAt(ctx, id, addr)
-		if err == nil {
+		if date, err := n.dateAt(ctx, id, addr); err == nil {
 			n.peers.mu.Lock()
 			n.peers.clocks[id] = clockReading{date.UnixNano(), time.Now()}
 			n.peers.mu.Unlock()
-			return nil
+			return true
 		}
-		all = append(all, err)
 	}
-	return errors.Join(append(all, ctx.Err(), errNoDate)...)
+	return false
 }
-
-var errNoDate = errors.New("node: it does not tell the time")
 
 func (n *Node) dateAt(ctx context.Context, id, addr string) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.Handshake)
@@ -117,33 +108,16 @@ func (n *Node) dateAt(ctx context.Context, id, addr string) (time.Time, error) {
 		return time.Time{}, err
 	}
 	defer raw.Close()
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{protoJoin}, InsecureSkipVerify: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			leaf := cs.PeerCertificates[0]
-			got, err := n.cfg.TLS.believeAt(cs.PeerCertificates, x509.ExtKeyUsageServerAuth, leaf.NotBefore)
-			if err == nil && got != id {
-				err = fmt.Errorf("node: dialled %s and reached %s", id, got)
-			}
-			return err
-		},
+	resp, _, err := askJoinLane(ctx, raw, http.MethodGet, nil, func(cs tls.ConnectionState) error {
+		got, err := n.cfg.TLS.believeAt(cs.PeerCertificates, x509.ExtKeyUsageServerAuth, cs.PeerCertificates[0].NotBefore)
+		if err == nil && got != id {
+			err = fmt.Errorf("node: dialled %s and reached %s", id, got)
+		}
+		return err
 	})
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return time.Time{}, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://stoker"+pathJoin, nil)
 	if err != nil {
 		return time.Time{}, err
 	}
-	if err := req.Write(conn); err != nil {
-		return time.Time{}, err
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
-	if err != nil {
-		return time.Time{}, err
-	}
-	resp.Body.Close()
 	date, err := http.ParseTime(resp.Header.Get("Date"))
 	return date.Add(time.Second / 2), err // it was cut to a second
 }

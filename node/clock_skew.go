@@ -31,10 +31,7 @@ const remembered = 24 * time.Hour
 // written, signed or judged for the whole cluster goes by it.
 func (n *Node) Now() time.Time {
 	own := n.cfg.Wall()
-	if off := n.ownSkew(own); off != 0 {
-		return own.Add(-off)
-	}
-	return own
+	return own.Add(-n.ownSkew(own))
 }
 
 // Idle is how long ago the newest entry was that a view has seen. The machine's clock moves with entries: while nothing happens, what it
@@ -133,17 +130,8 @@ func (n *Node) tellClock() {
 // writes goes by the cluster's.
 func (n *Node) steady(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
-		changed := n.roster.changed.listen()
-		next := time.After(n.cfg.Timing.Probe)
-		if len(n.roster.all()) == 1 {
-			next = nil // alone, it has no clock to hold its own against
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
+		if !n.nextProbe(ctx, n.roster.changed.listen()) {
 			continue
-		case <-next:
 		}
 		wrong := n.ClockTrouble(n.cfg.ID)
 		if wrong == "" {

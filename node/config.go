@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,47 +106,30 @@ type Timing struct {
 
 func (c Config) withDefaults() Config {
 	t := &c.Timing
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&t.Heartbeat, 500*time.Millisecond)
-	def(&t.Commit, 100*time.Millisecond)
-	def(&t.RPC, 3*time.Second)
-	def(&t.Handshake, 5*time.Second)
-	def(&t.DiskStall, 3*time.Second)
-	def(&t.Patience, 10*time.Second)
-	def(&t.Transfer, 2*time.Second)
-	def(&t.Promote, 10*time.Second)
-	def(&t.Probe, time.Second)
-	def(&t.Silence, 6*time.Hour)
-	def(&t.Compact, time.Minute)
-	def(&t.Scrub, 45*time.Second)
-	def(&t.MaxSkew, 5*time.Second)
-	def(&t.CertLife, pki.NodeLife)
-	def(&t.SnapshotEvery, 30*time.Second)
-	if t.SnapshotThreshold == 0 {
-		t.SnapshotThreshold = 8192
-	}
-	if t.TrailingLogs == 0 {
-		t.TrailingLogs = 8192
-	}
-	if c.MinFree == 0 {
-		c.MinFree = 256 << 20
-	}
+	t.Heartbeat = cmp.Or(t.Heartbeat, 500*time.Millisecond)
+	t.Commit = cmp.Or(t.Commit, 100*time.Millisecond)
+	t.RPC = cmp.Or(t.RPC, 3*time.Second)
+	t.Handshake = cmp.Or(t.Handshake, 5*time.Second)
+	t.DiskStall = cmp.Or(t.DiskStall, 3*time.Second)
+	t.Patience = cmp.Or(t.Patience, 10*time.Second)
+	t.Transfer = cmp.Or(t.Transfer, 2*time.Second)
+	t.Promote = cmp.Or(t.Promote, 10*time.Second)
+	t.Probe = cmp.Or(t.Probe, time.Second)
+	t.Silence = cmp.Or(t.Silence, 6*time.Hour)
+	t.Compact = cmp.Or(t.Compact, time.Minute)
+	t.Scrub = cmp.Or(t.Scrub, 45*time.Second)
+	t.MaxSkew = cmp.Or(t.MaxSkew, 5*time.Second)
+	t.CertLife = cmp.Or(t.CertLife, pki.NodeLife)
+	t.SnapshotEvery = cmp.Or(t.SnapshotEvery, 30*time.Second)
+	t.SnapshotThreshold = cmp.Or(t.SnapshotThreshold, 8192)
+	t.TrailingLogs = cmp.Or(t.TrailingLogs, 8192)
+	c.MinFree = cmp.Or(c.MinFree, 256<<20)
 	if c.disk == nil {
 		c.disk = DiskSpace
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
-	if c.level == 0 {
-		c.level = fsm.Level
-	}
-	if c.Metrics == nil {
-		c.Metrics = prometheus.NewRegistry()
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	c.level = cmp.Or(c.level, fsm.Level)
+	c.Metrics = cmp.Or(c.Metrics, prometheus.NewRegistry())
 	if c.Tracing == nil {
 		c.Tracing = noop.NewTracerProvider()
 	}
@@ -182,7 +166,7 @@ func (c Config) validate() error {
 			return fmt.Errorf("node: one of Config.OldSealKeys has %d bytes, needs 32", len(key))
 		}
 	}
-	seen, self := map[string]bool{}, false
+	seen := map[string]bool{}
 	for _, m := range c.Members {
 		switch {
 		case m.ID == "" || m.Addr == "":
@@ -191,9 +175,8 @@ func (c Config) validate() error {
 			return fmt.Errorf("node: member %q is named twice", m.ID)
 		}
 		seen[m.ID] = true
-		self = self || m.ID == c.ID
 	}
-	if !self {
+	if !seen[c.ID] {
 		return fmt.Errorf("node: id %q is not among the members; add it to [[members]] or correct id", c.ID)
 	}
 	return nil

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -11,17 +10,15 @@ import (
 // hands leadership to one that is not. If there is none, or too few are left to
 // make a quorum, the cluster takes no commands but those that free something.
 func (n *Node) housekeeping(ctx context.Context, _ uint64) {
-	tick := time.NewTicker(n.cfg.Timing.Probe)
-	defer tick.Stop()
 	defer n.closed.Store(false)
 	// A new leader does not hand over at once: what it has heard of the others is from before, and
 	// two that have both run low would hand it to and fro, as fast as they can, until they hear.
-	for first := true; ; first = false {
+	for round := range every(ctx, n.cfg.Timing.Probe) {
 		own, _ := n.space.last()
 		heir, able := n.heir(), n.roomy()
 		_, quorum := n.voters()
 		shut := able < quorum || own != ample && heir == ""
-		if own != ample && heir != "" && !first {
+		if own != ample && heir != "" && round > 0 {
 			n.log.Warn("the disk is nearly full; leadership is handed over", "to", heir)
 			if err := n.transferTo(ctx, heir); err != nil && ctx.Err() == nil {
 				n.log.Warn("hand leadership over", "to", heir, "err", err)
@@ -30,11 +27,6 @@ func (n *Node) housekeeping(ctx context.Context, _ uint64) {
 		}
 		if n.closed.Swap(shut) != shut {
 			n.log.Warn("commands that need room", "refused", shut)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }
@@ -46,7 +38,7 @@ func (n *Node) roomy() (able int) {
 		able++
 	}
 	for _, id := range peers {
-		if h, fresh := n.peers.get(string(id), n.fresh()); !fresh || h.report.Room == ample {
+		if h, fresh := n.peers.get(string(id)); !fresh || h.Room == ample {
 			able++
 		}
 	}
@@ -71,17 +63,14 @@ func (n *Node) roomFor(ctx context.Context, p fsm.Proposal) error {
 	if leader == n.cfg.ID {
 		left, _ = n.space.last()
 		shut = n.closed.Load()
-	} else if h, fresh := n.peers.get(leader, n.fresh()); fresh {
-		left, shut = h.report.Room, h.report.Closed
+	} else if h, fresh := n.peers.get(leader); fresh {
+		left, shut = h.Room, h.Closed
 	}
 	if !shut || left != full && fsm.Frees(p) {
 		return nil
 	}
 	if p.By == "system" { // a duty, which would ask again at once
-		select {
-		case <-time.After(n.cfg.Timing.Probe):
-		case <-ctx.Done():
-		}
+		pause(ctx, n.cfg.Timing.Probe)
 	}
 	return ErrStorageFull
 }

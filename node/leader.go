@@ -42,40 +42,27 @@ func (l *leadership) current() (term uint64, leads bool) {
 }
 
 // ready is current, but waits for a leadership that is about to begin.
-func (l *leadership) ready(ctx context.Context) (uint64, error) {
-	for {
-		changed := l.changed.listen()
-		if term, ok := l.current(); ok {
-			return term, nil
-		}
-		if l.raft.State() != raft.Leader {
-			return 0, errNotLeading
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		}
+func (l *leadership) ready(ctx context.Context) (term uint64, err error) {
+	err = l.changed.until(ctx, func() bool {
+		term, _ = l.current()
+		return term != 0 || l.raft.State() != raft.Leader
+	})
+	if err == nil && term == 0 {
+		err = errNotLeading
 	}
+	return term, err
 }
 
 // await waits for the next leadership and gives its term and a context that ends
 // with it.
-func (l *leadership) await(ctx context.Context) (uint64, context.Context, error) {
-	for {
-		changed := l.changed.listen()
+func (l *leadership) await(ctx context.Context) (term uint64, leading context.Context, err error) {
+	err = l.changed.until(ctx, func() bool {
 		l.mu.Lock()
-		term, leading := l.term, l.ctx
-		l.mu.Unlock()
-		if term != 0 {
-			return term, leading, nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return 0, nil, ctx.Err()
-		}
-	}
+		defer l.mu.Unlock()
+		term, leading = l.term, l.ctx
+		return term != 0
+	})
+	return term, leading, err
 }
 
 // follow turns Raft's news into terms, until ctx ends.
@@ -107,9 +94,7 @@ func (l *leadership) start(ctx context.Context) {
 			l.changed.ring()
 			return
 		}
-		select { // a transfer of leadership that failed, most likely
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if pause(ctx, retryEvery) != nil { // a transfer of leadership that failed, most likely
 			return
 		}
 	}
@@ -177,21 +162,9 @@ const retryEvery = 50 * time.Millisecond
 
 // pause waits a little after an attempt at leader failed, less if there is a new one.
 func (l *leaderWatch) pause(ctx context.Context, leader string) {
-	t := time.NewTimer(retryEvery)
-	defer t.Stop()
-	for {
-		now, changed := l.get()
-		if now != "" && now != leader {
-			return
-		}
-		select {
-		case <-changed:
-		case <-t.C:
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
+	ctx, cancel := l.during(ctx, leader)
+	defer cancel()
+	pause(ctx, retryEvery)
 }
 
 // await gives the leader once there is one.
@@ -290,9 +263,7 @@ const expireLimit = 256
 // timers proposes Expire when the machine's earliest deadline has come by the
 // leader's clock, and sleeps otherwise.
 func (n *Node) timers(ctx context.Context, _ uint64) {
-	v := n.machine.View()
-	n.nextTimer.set(v.NextTimer())
-	v.Close()
+	n.nextTimer.set(peek(n, (*fsm.View).NextTimer))
 	wait := time.NewTimer(0)
 	defer wait.Stop()
 	for ctx.Err() == nil {
@@ -318,10 +289,7 @@ func (n *Node) timers(ctx context.Context, _ uint64) {
 		r, err := Apply(ctx, n, fsm.Expire{Limit: expireLimit}, By("system"))
 		if err != nil || r.Answer.Fired == 0 {
 			// No quorum, most likely. Whatever it is, do not run hot.
-			select {
-			case <-time.After(time.Second):
-			case <-ctx.Done():
-			}
+			pause(ctx, time.Second)
 		}
 	}
 }
@@ -344,13 +312,7 @@ func (n *Node) genesis(ctx context.Context, _ uint64) {
 	if n.cfg.Genesis == nil {
 		return
 	}
-	for ctx.Err() == nil {
-		v := n.machine.View()
-		epoch := v.Epoch()
-		v.Close()
-		if epoch != 0 {
-			return
-		}
+	for ctx.Err() == nil && peek(n, (*fsm.View).Epoch) == 0 {
 		first := n.cfg.Genesis()
 		first.Level = n.firstLevel(ctx)
 		r, err := Apply(ctx, n, first, By("system"))
@@ -402,7 +364,7 @@ func (n *Node) announce(ctx context.Context) {
 			n.applied.wait(ctx, next)
 			continue
 		case level < 2 && greeted:
-			n.awaitLevel(ctx, 2)
+			pause(ctx, n.cfg.Timing.Probe) // until the cluster is raised
 			continue
 		case level < 2:
 			var r Result[fsm.NodeSet]
@@ -428,45 +390,17 @@ func (n *Node) introduction() fsm.SetMember {
 	}
 }
 
-// awaitLevel returns when this node knows that the cluster has been raised to a level.
-func (n *Node) awaitLevel(ctx context.Context, level uint64) {
-	tick := time.NewTicker(n.cfg.Timing.Probe)
-	defer tick.Stop()
-	for n.machine.Level() < level {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// spread tells the followers what is committed. While entries flow, each one
+// spreadCommits tells the followers what is committed. While entries flow, each one
 // carries the commit index of those before it; after the last one nothing would,
 // until Timing.Commit, and whoever waits at a follower for its own write would
 // wait for that. So when no entry is on its way and some peer holds committed
 // entries it has not been told of, heartbeats are sent at once, which carry the
 // index (see transport.commitFor).
-type spread struct {
-	wake chan struct{} // of capacity 1
-}
-
-// look is called when an entry was applied and when a peer confirmed one:
+//
+// It is woken when an entry was applied and when a peer confirmed one:
 // whichever comes last finds the peer untold.
-func (s spread) look() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (n *Node) spreadCommits(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.spread.wake:
-		}
+	for n.spread.wait(ctx) {
 		term, leads := n.lead.current()
 		if leads && n.batcher.idle() && n.acks.untold(term, n.raft.CommitIndex()) {
 			n.raft.VerifyLeader()

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sort"
 	"strings"
-	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -16,7 +15,7 @@ func (h heard) level() uint64 {
 	if h.at.IsZero() {
 		return 0
 	}
-	return max(h.report.Level, 1)
+	return max(h.Level, 1)
 }
 
 // allowed refuses what the cluster's feature level does not allow yet, before
@@ -45,26 +44,19 @@ func (n *Node) allowed(ctx context.Context, p fsm.Proposal) error {
 // name it to the probes; one that keeps silent counts as level 1, and
 // `stoker upgrade finalize` makes up for it.
 func (n *Node) firstLevel(ctx context.Context) uint64 {
-	limit := time.NewTimer(freshFor * n.cfg.Timing.Probe)
-	defer limit.Stop()
+	ctx, cancel := context.WithTimeout(ctx, n.peers.fresh)
+	defer cancel()
 	for {
 		level, silent := n.cfg.level, false
 		for _, m := range n.cfg.Members {
 			if m.ID == n.cfg.ID {
 				continue
 			}
-			h, _ := n.peers.get(m.ID, 0)
-			said := max(h.level(), n.nursery.said(m.ID))
+			h, _ := n.peers.get(m.ID)
+			said := max(h.level(), n.nursery.levels[m.ID])
 			level, silent = min(level, max(said, 1)), silent || said == 0
 		}
-		if !silent {
-			return level
-		}
-		select {
-		case <-time.After(retryEvery):
-		case <-limit.C:
-			return level
-		case <-ctx.Done():
+		if !silent || pause(ctx, retryEvery) != nil {
 			return level
 		}
 	}
@@ -97,11 +89,8 @@ func (n *Node) Upgrade() Upgrade {
 	u := Upgrade{Level: n.machine.Level(), Newest: n.cfg.level, Nodes: []NodeVersion{}, Missing: []UpgradeNeeded{}}
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		id := string(s.ID)
-		h, alive := n.peers.get(id, n.fresh())
-		if id == n.cfg.ID {
-			h, alive = heard{report: n.report(), at: time.Now()}, true
-		}
-		v := NodeVersion{ID: id, Version: h.report.Version, Level: h.level(), Alive: alive}
+		h, alive := n.heardOf(id)
+		v := NodeVersion{ID: id, Version: h.Version, Level: h.level(), Alive: alive}
 		u.Nodes = append(u.Nodes, v)
 		switch {
 		case v.Level == 0:

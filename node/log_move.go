@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/migrate"
 
 	"github.com/akfldk1028/stoker/store"
@@ -41,82 +40,57 @@ func sweep(dir string) error {
 	return errors.Join(os.RemoveAll(filepath.Join(dir, walNew)), os.RemoveAll(filepath.Join(dir, walOld)))
 }
 
-var toSegments = []func(dir string) error{
+// moveStep is one step of a move, in the log's folder.
+type moveStep func(dir string) error
+
+var toSegments = []moveStep{
 	sweep,
-	func(dir string) error { // a copy, unless it is there
-		if isDir(filepath.Join(dir, walDir)) {
-			return nil
-		}
-		folder := filepath.Join(dir, walNew)
-		if err := store.MakeDir(folder); err != nil {
+	whileIn(LogBolt, func(dir string) error {
+		if err := store.MakeDir(filepath.Join(dir, walNew)); err != nil {
 			return err
 		}
-		votes, err := openVotes(dir)
-		if err != nil {
-			return err
-		}
-		segments, err := openSegments(folder)
-		if err != nil {
-			return errors.Join(err, votes.Close())
-		}
-		return errors.Join(copyNeeded(dir, segments, votes), segments.Close(), votes.Close())
-	},
-	func(dir string) error { // it takes over
-		if isDir(filepath.Join(dir, walDir)) {
-			return nil
-		}
-		if err := os.Rename(filepath.Join(dir, walNew), filepath.Join(dir, walDir)); err != nil {
-			return err
-		}
-		return store.SyncDir(dir)
-	},
+		return withBoth(dir, walNew, func(votes, segments raft.LogStore) error { return copyNeeded(dir, segments, votes) })
+	}),
+	whileIn(LogBolt, func(dir string) error { return renameSynced(filepath.Join(dir, walNew), filepath.Join(dir, walDir)) }),
 	dropFromVotes,
 }
 
-var toBolt = []func(dir string) error{
+var toBolt = []moveStep{
 	sweep,
-	func(dir string) error {
-		if !isDir(filepath.Join(dir, walDir)) {
-			return nil
-		}
-		return dropFromVotes(dir)
-	},
-	func(dir string) error {
-		folder := filepath.Join(dir, walDir)
-		if !isDir(folder) {
-			return nil
-		}
-		votes, err := openVotes(dir)
-		if err != nil {
-			return err
-		}
-		segments, err := openSegments(folder)
-		if err != nil {
-			return errors.Join(err, votes.Close())
-		}
-		return errors.Join(copyEntries(votes, segments), segments.Close(), votes.Close())
-	},
-	func(dir string) error {
-		if !isDir(filepath.Join(dir, walDir)) {
-			return nil
-		}
-		if err := os.Rename(filepath.Join(dir, walDir), filepath.Join(dir, walOld)); err != nil {
-			return err
-		}
-		return store.SyncDir(dir)
-	},
+	whileIn(LogWAL, dropFromVotes),
+	whileIn(LogWAL, func(dir string) error { return withBoth(dir, walDir, copyEntries) }),
+	whileIn(LogWAL, func(dir string) error { return renameSynced(filepath.Join(dir, walDir), filepath.Join(dir, walOld)) }),
 	sweep,
 }
 
-func isDir(path string) bool {
-	s, err := os.Stat(path)
-	return err == nil && s.IsDir()
+// whileIn takes a step only while the log is in that store.
+func whileIn(in LogStore, step moveStep) moveStep {
+	return func(dir string) error {
+		s, err := os.Stat(filepath.Join(dir, walDir))
+		if segments := err == nil && s.IsDir(); segments != (in == LogWAL) {
+			return nil
+		}
+		return step(dir)
+	}
+}
+
+// withBoth opens raft.db and a folder of segments for as long as use takes.
+func withBoth(dir, folder string, use func(votes, segments raft.LogStore) error) error {
+	votes, err := openVotes(dir)
+	if err != nil {
+		return err
+	}
+	segments, err := openSegments(filepath.Join(dir, folder))
+	if err != nil {
+		return errors.Join(err, votes.Close())
+	}
+	return errors.Join(use(votes, segments), segments.Close(), votes.Close())
 }
 
 // copyNeeded fills an empty log that may have no gaps from one that may: a follower that is sent a snapshot keeps what it has in
 // raft.db and goes on behind the snapshot. What is before the last gap is in the snapshot, and so is all of a log that ends below it.
-func copyNeeded(dir string, to raft.LogStore, from *raftboltdb.BoltStore) error {
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, newRaftLog(slog.New(slog.DiscardHandler)))
+func copyNeeded(dir string, to, from raft.LogStore) error {
+	snaps, err := openSnapshots(dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}

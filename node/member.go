@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -181,13 +180,7 @@ func (s *Seat) fill(file []Member, known []fsm.Member) (addrs []string) {
 
 // front gives the addresses with one of them first.
 func front(addrs []string, first string) []string {
-	out := []string{first}
-	for _, a := range addrs {
-		if a != first {
-			out = append(out, a)
-		}
-	}
-	return out
+	return append([]string{first}, slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return a == first })...)
 }
 
 // with gives the addresses with one more at the end.
@@ -203,6 +196,16 @@ func (r *roster) all() []Seat {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.seats)
+}
+
+// seat finds a member's.
+func (r *roster) seat(id string) (Seat, bool) {
+	for _, s := range r.all() {
+		if s.ID == id {
+			return s, true
+		}
+	}
+	return Seat{}, false
 }
 
 // addrsOf are the addresses at which a member may be.
@@ -227,29 +230,10 @@ func (n *Node) Members() []Seat { return n.roster.all() }
 // ID is this node's id.
 func (n *Node) ID() string { return n.cfg.ID }
 
-// remember has the folder know that it has taken part, once Raft says so.
-func (n *Node) remember() {
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		if s.ID == raft.ServerID(n.cfg.ID) {
-			if err := n.nursery.seat(); err != nil {
-				n.log.Error("the folder cannot remember that it has taken part", "err", err)
-			}
-		}
-	}
-}
-
 // seated is told of each configuration that is committed.
 func (n *Node) seated(conf raft.Configuration, index uint64) {
 	n.roster.commit(conf, index)
-	n.lookAgain()
-}
-
-// lookAgain has the roster read anew soon. It never blocks.
-func (n *Node) lookAgain() {
-	select {
-	case n.stale <- struct{}{}:
-	default: // somebody has asked already
-	}
+	n.stale.wake()
 }
 
 // followRoster keeps the roster, and has every other member probed for as long
@@ -260,7 +244,11 @@ func (n *Node) followRoster(ctx context.Context) {
 		v := n.machine.View()
 		n.roster.set(n.raft.GetConfiguration().Configuration(), v.Members(), v.Removed())
 		v.Close()
-		n.remember()
+		if _, seated := seatsOf(n.raft)[n.cfg.ID]; seated {
+			if err := n.nursery.seat(); err != nil {
+				n.log.Error("the folder cannot remember that it has taken part", "err", err)
+			}
+		}
 		seated := map[string]bool{n.cfg.ID: true}
 		for _, s := range n.roster.all() {
 			seated[s.ID] = true
@@ -278,13 +266,8 @@ func (n *Node) followRoster(ctx context.Context) {
 				n.compared.forget(id)
 			}
 		}
-		select {
-		case <-n.stale:
-		case <-ctx.Done():
-			for _, end := range probes {
-				end()
-			}
-			return
+		if !n.stale.wait(ctx) {
+			return // and the probes end with ctx
 		}
 	}
 }
@@ -381,21 +364,13 @@ func (n *Node) send(ctx context.Context, leader string, o order) (a ordered, err
 	}
 	ctx, cancel := n.leader.during(ctx, leader)
 	defer cancel()
-	b, err := n.ask(ctx, leader, pathMembers, body)
-	if err != nil {
-		return a, err
-	}
-	return a, fsm.Decode(b, &a)
+	err = n.askInto(ctx, leader, pathMembers, body, fsm.Decode, &a)
+	return a, err
 }
 
 func (n *Node) serveOrder(w http.ResponseWriter, r *http.Request) {
 	var o order
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<16))
-	if err == nil {
-		err = fsm.Decode(body, &o)
-	}
-	if err != nil {
-		http.Error(w, "read the order: "+err.Error(), http.StatusBadRequest)
+	if !readCBOR(w, r, 1<<16, &o) {
 		return
 	}
 	a, err := n.obey(r.Context(), o)
@@ -403,11 +378,7 @@ func (n *Node) serveOrder(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 		return
 	}
-	if body, err = cbor.Marshal(a); err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Write(body)
+	writeCBOR(w, a)
 }
 
 // obey carries an order out on the leader, one at a time. An error means that
@@ -460,27 +431,24 @@ func (n *Node) hand(ctx context.Context, o order) (ordered, error) {
 }
 
 func (n *Node) mayLead(id string) error {
-	for _, s := range n.roster.all() {
-		if s.ID != id {
-			continue
-		}
-		h, alive := n.peers.get(id, n.fresh())
-		own, _ := n.space.last()
-		switch {
-		case !s.Voter:
-			return fsm.Refuse(fsm.Forbidden, "%s has no vote yet, so it cannot lead", id)
-		case s.Draining:
-			return fsm.Refuse(fsm.Forbidden, "%s is draining: `stoker node resume %s` first", id, id)
-		case !alive:
-			return fsm.Refuse(fsm.Forbidden, "%s does not answer", id)
-		case h.report.Room == full, h.report.Room == low && own == ample:
-			return fsm.Refuse(fsm.Forbidden, "the disk of %s has no room to lead: %d MiB are free", id, h.report.Free>>20)
-		case n.ClockTrouble(id) != "" && n.ClockTrouble(n.cfg.ID) == "":
-			return fsm.Refuse(fsm.Forbidden, "%s; correct its time service first", n.ClockTrouble(id))
-		}
-		return nil
+	s, seated := n.roster.seat(id)
+	h, alive := n.peers.get(id)
+	own, _ := n.space.last()
+	switch {
+	case !seated:
+		return noMember(id)
+	case !s.Voter:
+		return fsm.Refuse(fsm.Forbidden, "%s has no vote yet, so it cannot lead", id)
+	case s.Draining:
+		return fsm.Refuse(fsm.Forbidden, "%s is draining: `stoker node resume %s` first", id, id)
+	case !alive:
+		return fsm.Refuse(fsm.Forbidden, "%s does not answer", id)
+	case h.Room == full, h.Room == low && own == ample:
+		return fsm.Refuse(fsm.Forbidden, "the disk of %s has no room to lead: %d MiB are free", id, h.Free>>20)
+	case n.ClockTrouble(id) != "" && n.ClockTrouble(n.cfg.ID) == "":
+		return fsm.Refuse(fsm.Forbidden, "%s; correct its time service first", n.ClockTrouble(id))
 	}
-	return noMember(id)
+	return nil
 }
 
 func noMember(id string) *fsm.Refusal {
@@ -542,7 +510,7 @@ func (n *Node) foresee(id string) (Removal, error) {
 			continue
 		}
 		r.Voters++
-		if _, alive := n.peers.get(other, n.fresh()); alive || other == n.cfg.ID {
+		if _, alive := n.peers.get(other); alive || other == n.cfg.ID {
 			r.Alive++
 		}
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -65,10 +66,7 @@ func Join(ctx context.Context, q JoinRequest) (Joined, error) {
 	if err != nil {
 		return Joined{}, err
 	}
-	if q.ID == "" {
-		q.ID = t.For
-	}
-	if q.ID == "" {
+	if q.ID = cmp.Or(q.ID, t.For); q.ID == "" {
 		return Joined{}, errors.New("the token is for any node, so say which this is: --id n4")
 	}
 	if len(q.Endpoints) == 0 {
@@ -78,11 +76,7 @@ func Join(ctx context.Context, q JoinRequest) (Joined, error) {
 	if held, err := os.ReadDir(q.Dir); err == nil && len(held) > 0 {
 		return Joined{}, fmt.Errorf("the data folder %s is not empty: a node joins once; start it with `stoker serve --config …`, or choose another folder", q.Dir)
 	}
-	key, err := pki.NewKey()
-	if err != nil {
-		return Joined{}, err
-	}
-	csr, err := pki.Request(key, q.ID)
+	keyPEM, csr, err := newRequest(q.ID)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -90,10 +84,6 @@ func Join(ctx context.Context, q JoinRequest) (Joined, error) {
 	a, err := askToJoin(ctx, t, q, joinRequest{Token: t.ID, Secret: t.Secret, CSR: csr, Member: fsm.SetMember{
 		ID: q.ID, Version: q.Version, Level: fsm.Level, Incarnation: born.Incarnation,
 	}})
-	if err != nil {
-		return Joined{}, err
-	}
-	keyPEM, err := pki.EncodeKey(key)
 	if err != nil {
 		return Joined{}, err
 	}
@@ -135,9 +125,7 @@ func askToJoin(ctx context.Context, t pki.JoinToken, q JoinRequest, m joinReques
 		if strangers == len(q.Endpoints) {
 			return joinAnswer{}, errors.Join(failed...)
 		}
-		select {
-		case <-time.After(joinEvery):
-		case <-ctx.Done():
+		if pause(ctx, joinEvery) != nil {
 			return joinAnswer{}, fmt.Errorf("no member let this node in in time: %w", errors.Join(failed...))
 		}
 	}
@@ -153,12 +141,6 @@ func askAt(ctx context.Context, t pki.JoinToken, at string, q JoinRequest, m joi
 		return a, err
 	}
 	defer raw.Close()
-	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	defer stop()
-	conn := tls.Client(raw, pinnedTLS(t))
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return a, err
-	}
 	host := q.Host
 	if host == "" {
 		if host, _, err = net.SplitHostPort(raw.LocalAddr().String()); err != nil {
@@ -171,19 +153,8 @@ func askAt(ctx context.Context, t pki.JoinToken, at string, q JoinRequest, m joi
 	if err != nil {
 		return a, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://stoker"+pathJoin, bytes.NewReader(body))
+	resp, body, err := askJoinLane(ctx, raw, http.MethodPost, body, func(cs tls.ConnectionState) error { return verifyPinned(t, cs) })
 	if err != nil {
-		return a, err
-	}
-	if err := req.Write(conn); err != nil {
-		return a, err
-	}
-	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
-	if err != nil {
-		return a, err
-	}
-	defer resp.Body.Close()
-	if body, err = io.ReadAll(io.LimitReader(resp.Body, maxJoin)); err != nil {
 		return a, err
 	}
 	if resp.StatusCode != http.StatusOK {
@@ -192,31 +163,50 @@ func askAt(ctx context.Context, t pki.JoinToken, at string, q JoinRequest, m joi
 	return a, fsm.Decode(body, &a)
 }
 
-// pinnedTLS believes a server whose certificate leads to a CA that the token names by
-// its fingerprint, and that has the node role. The server sends that CA along.
-func pinnedTLS(t pki.JoinToken) *tls.Config {
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{protoJoin}, InsecureSkipVerify: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			roots := x509.NewCertPool()
-			for _, c := range cs.PeerCertificates[1:] {
-				if slices.Contains(t.CAs, pki.Fingerprint(c)) {
-					roots.AddCert(c)
-				}
-			}
-			leaf := cs.PeerCertificates[0]
-			if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
-				if err = outOfTime(err, leaf, time.Now()); errors.Is(err, errOutOfTime) {
-					return err
-				}
-				return errStranger
-			}
-			if _, err := pki.NodeID(leaf); err != nil || cs.NegotiatedProtocol != protoJoin {
-				return errStranger
-			}
-			return nil
-		},
+// askJoinLane sends one request to where a member serves those without a certificate, and returns the answer with its body. Nothing
+// of the request goes out before verify has accepted the server.
+func askJoinLane(ctx context.Context, raw net.Conn, method string, body []byte, verify func(tls.ConnectionState) error) (*http.Response, []byte, error) {
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
+	conn := tls.Client(raw, &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{protoJoin}, InsecureSkipVerify: true, VerifyConnection: verify})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return nil, nil, err
 	}
+	req, err := http.NewRequestWithContext(ctx, method, "https://stoker"+pathJoin, bytes.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := req.Write(conn); err != nil {
+		return nil, nil, err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(conn), req)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer resp.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxJoin))
+	return resp, body, err
+}
+
+// verifyPinned believes a server whose certificate leads to a CA that the token names by
+// its fingerprint, and that has the node role. The server sends that CA along.
+func verifyPinned(t pki.JoinToken, cs tls.ConnectionState) error {
+	roots := x509.NewCertPool()
+	for _, c := range cs.PeerCertificates[1:] {
+		if slices.Contains(t.CAs, pki.Fingerprint(c)) {
+			roots.AddCert(c)
+		}
+	}
+	leaf := cs.PeerCertificates[0]
+	if _, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}); err != nil {
+		if err = outOfTime(err, leaf, time.Now()); errors.Is(err, errOutOfTime) {
+			return err
+		}
+		return errStranger
+	}
+	if _, err := pki.NodeID(leaf); err != nil || cs.NegotiatedProtocol != protoJoin {
+		return errStranger
+	}
+	return nil
 }
 
 // pathJoin is all that is served to who has no certificate yet.
@@ -256,12 +246,7 @@ func (n *Node) newJoinServer() *http.Server {
 func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	var q joinRequest
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxJoin))
-	if err == nil {
-		err = fsm.Decode(body, &q)
-	}
-	if err != nil {
-		http.Error(w, "read the request: "+err.Error(), http.StatusBadRequest)
+	if !readCBOR(w, r, maxJoin, &q) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), n.cfg.Timing.Patience)
@@ -270,15 +255,12 @@ func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	if refusal, refused := asRefusal(err); refused {
 		a, err = joinAnswer{Refusal: refusal}, nil
 	}
-	if err == nil {
-		body, err = cbor.Marshal(a)
-	}
 	if err != nil {
 		n.log.Warn("a node was not let in", "member", q.Member.ID, "err", err)
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	w.Write(body)
+	writeCBOR(w, a)
 }
 
 // letIn signs the new node's certificate and then has the machine take the
@@ -306,7 +288,7 @@ func (n *Node) letIn(ctx context.Context, q joinRequest) (joinAnswer, error) {
 		return joinAnswer{}, err
 	}
 	n.log.Info("a node joins", "member", q.Member.ID, "cluster", q.Member.Addr, "token", q.Token)
-	a := joinAnswer{Cert: cert, CA: n.cfg.TLS.trustedPEM(), SealKeys: append([][]byte{n.cfg.SealKey}, n.cfg.OldSealKeys...)}
+	a := joinAnswer{Cert: cert, CA: n.cfg.TLS.trustedPEM(), SealKeys: n.sealKeys()}
 	for _, s := range n.roster.all() {
 		if s.ID != q.Member.ID {
 			a.Members = append(a.Members, s.Member)
@@ -319,9 +301,7 @@ func (n *Node) letIn(ctx context.Context, q joinRequest) (joinAnswer, error) {
 // JoinPlace is what a join token needs beside its secret: the fingerprints of the
 // CAs that members are believed by, and where members listen.
 func (n *Node) JoinPlace() (cas, endpoints []string) {
-	for _, c := range n.cfg.TLS.trusted() {
-		cas = append(cas, pki.Fingerprint(c))
-	}
+	_, _, cas = n.cfg.TLS.now.Load().certified()
 	for _, s := range n.roster.all() {
 		if s.Addr != "" {
 			endpoints = append(endpoints, s.Addr)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	armon "github.com/armon/go-metrics"
 	sink "github.com/armon/go-metrics/prometheus"
@@ -16,7 +15,7 @@ import (
 )
 
 // metrics are the numbers that are written down where they arise; what can be
-// read from the node at any time is in gauges.
+// read from the node at any time is in collect.
 type metrics struct {
 	commit, entry    prometheus.Histogram
 	fsync            prometheus.Histogram
@@ -93,21 +92,11 @@ func words[S ~string](in ...S) (out []string) {
 
 // add is told by the machine after each batch.
 func (t *totals) add(c fsm.Changes) {
-	for status, n := range c.Tally.Jobs {
-		t.jobs.WithLabelValues(string(status)).Add(float64(n))
-	}
-	for status, n := range c.Tally.Items {
-		t.items.WithLabelValues(string(status)).Add(float64(n))
-	}
-	for cause, n := range c.Tally.Dead {
-		t.dead.WithLabelValues(string(cause)).Add(float64(n))
-	}
-	for cause, n := range c.Tally.Tries {
-		t.tries.WithLabelValues(string(cause)).Add(float64(n))
-	}
-	for typ, n := range c.Tally.Credits {
-		t.credits.WithLabelValues(typ).Add(float64(n))
-	}
+	addAll(t.jobs, c.Tally.Jobs)
+	addAll(t.items, c.Tally.Items)
+	addAll(t.dead, c.Tally.Dead)
+	addAll(t.tries, c.Tally.Tries)
+	addAll(t.credits, c.Tally.Credits)
 	t.users.Add(float64(c.Tally.Users))
 	t.lost.Add(float64(c.Tally.Lost))
 	for _, l := range c.Leases {
@@ -120,134 +109,104 @@ func (t *totals) add(c fsm.Changes) {
 	}
 }
 
-// gauges are what a scrape reads from the node: sizes, positions, members. It
-// costs a few locks, a few stats of files and no walk through the state.
-type gauges struct{ n *Node }
-
-// reading is one gauge or counter without labels.
-type reading struct {
-	desc *prometheus.Desc
-	kind prometheus.ValueType
-	of   func(*look) float64
-}
-
-// look is what one scrape sees.
-type look struct {
-	Status
-	leads        bool
-	state        store.Stats
-	free, disk   uint64
-	room         room
-	expires      time.Time
-	found        Divergence
-	level        uint64
-	alarms       []fsm.Alarm
-	backup       int64 // wall clock of the newest one, ns; 0: there is none
-	backupFailed bool  // the newest attempt
-}
-
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, labels, nil)
-}
-
-func gauge(name, help string, of func(*look) float64) reading {
-	return reading{desc(name, help), prometheus.GaugeValue, of}
-}
-
-func counter(name, help string, of func(*look) float64) reading {
-	return reading{desc(name, help), prometheus.CounterValue, of}
-}
-
-var readings = []reading{
-	gauge("stoker_is_leader", "1 on the node that leads.", func(l *look) float64 { return one(l.leads) }),
-	gauge("stoker_has_leader", "1 while this node knows a leader.", func(l *look) float64 { return one(l.Leader != "") }),
-	gauge("stoker_term", "Raft's term.", func(l *look) float64 { return float64(l.Term) }),
-	gauge("stoker_last_log_index", "The last entry in this node's log.", func(l *look) float64 { return float64(l.LastLog) }),
-	gauge("stoker_commit_index", "The last entry this node knows to be committed.", func(l *look) float64 { return float64(l.Commit) }),
-	gauge("stoker_applied_index", "The last entry this node's machine has applied.", func(l *look) float64 { return float64(l.Index) }),
-	gauge("stoker_epoch", "The cluster's epoch: one more after each restore.", func(l *look) float64 { return float64(l.Epoch) }),
-	gauge("stoker_log_bytes", "Size of log and snapshots.", func(l *look) float64 { return float64(l.LogBytes) }),
-	gauge("stoker_state_bytes", "Size of the state's file.", func(l *look) float64 { return float64(l.Bytes) }),
-	gauge("stoker_state_free_bytes", "Bytes of the state's file that are gaps. It is written anew when half of it is.", func(l *look) float64 { return float64(l.state.FreeBytes) }),
-	gauge("stoker_state_unflushed_bytes", "Bytes of the state that are in memory and not in the file yet.", func(l *look) float64 { return float64(l.state.Unflushed) }),
-	gauge("stoker_state_views", "Open views of the state.", func(l *look) float64 { return float64(l.state.Views) }),
-	counter("stoker_state_flushes_total", "Flushes of the state into its file.", func(l *look) float64 { return float64(l.state.Flushes) }),
-	counter("stoker_state_flush_rows_total", "Rows that they wrote.", func(l *look) float64 { return float64(l.state.FlushRows) }),
-	counter("stoker_state_flush_bytes_total", "Bytes that they wrote.", func(l *look) float64 { return float64(l.state.FlushSize) }),
-	counter("stoker_state_flush_seconds_total", "Time that they took.", func(l *look) float64 { return l.state.FlushTime.Seconds() }),
-	gauge("stoker_disk_free_bytes", "Free bytes on the disk of the data folder.", func(l *look) float64 { return float64(l.free) }),
-	gauge("stoker_disk_room", "What the disk can take: 2 ample; 1 low, the node does not want to lead; 0 full, nothing is appended to the log.", func(l *look) float64 { return float64(full - l.room) }),
-	gauge("stoker_disk_bytes", "Size of that disk.", func(l *look) float64 { return float64(l.disk) }),
-	gauge("stoker_certificate_expiry_timestamp_seconds", "When this node's certificate for the cluster port ends, in seconds since 1970.", func(l *look) float64 { return float64(l.expires.Unix()) }),
-	gauge("stoker_feature_level", "The cluster's feature level: what its commands may be and do.", func(l *look) float64 { return float64(l.level) }),
-	gauge("stoker_backup_timestamp_seconds", "When the newest backup that the schedule made began, in seconds since 1970; 0 if there is none.", func(l *look) float64 { return float64(l.backup) / 1e9 }),
-	gauge("stoker_backup_failed", "1 if the newest attempt of the schedule made no backup.", func(l *look) float64 { return one(l.backupFailed) }),
-	counter("stoker_state_hashes_compared_total", "Hashes of other members' states that were compared with this node's.", func(l *look) float64 { return float64(l.found.Compared) }),
-	counter("stoker_state_hash_mismatches_total", "Those of them that were not this node's. It must stay 0.", func(l *look) float64 { return float64(l.found.Mismatches) }),
-	counter("stoker_state_scrubs_total", "Walks through this node's own rows.", func(l *look) float64 { return float64(l.found.Scrubs) }),
-	counter("stoker_state_scrubs_rotten_total", "Those that found a row to be wrong. It must stay 0.", func(l *look) float64 { return float64(l.found.Rotten) }),
-}
-
-// What has a label: the node itself and each member it knows.
-var (
-	descNode   = desc("stoker_node_info", "1, with the node's id and the version of its binary.", "node", "version")
-	descAlive  = desc("stoker_member_alive", "1 if the member has answered this node lately.", "member")
-	descVoter  = desc("stoker_member_voter", "1 if the member has a vote.", "member")
-	descLag    = desc("stoker_member_lag_entries", "Entries that the member's machine is behind the furthest one known.", "member")
-	descAlarm  = desc("stoker_alarm", "1 while an alarm of the kind stands: nothing is spent then.", "kind")
-	descOffset = desc("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", "member")
-)
-
-// Describe is for the registry.
-func (g gauges) Describe(to chan<- *prometheus.Desc) {
-	for _, r := range readings {
-		to <- r.desc
-	}
-	for _, d := range []*prometheus.Desc{descNode, descAlive, descVoter, descLag, descOffset, descAlarm} {
-		to <- d
+func addAll[K ~string, N int | int64](to *prometheus.CounterVec, counts map[K]N) {
+	for label, n := range counts {
+		to.WithLabelValues(string(label)).Add(float64(n))
 	}
 }
 
-// Collect reads.
-func (g gauges) Collect(to chan<- prometheus.Metric) {
-	l := g.n.look()
-	for _, r := range readings {
-		to <- prometheus.MustNewConstMetric(r.desc, r.kind, r.of(l))
-	}
-	say := func(d *prometheus.Desc, value float64, labels ...string) {
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
-	}
-	say(descNode, 1, l.ID, l.Version)
-	stands := slices.ContainsFunc(l.alarms, func(a fsm.Alarm) bool { return a.Kind == fsm.Divergence })
-	say(descAlarm, one(stands), string(fsm.Divergence))
-	for _, m := range l.Members {
-		say(descAlive, one(m.Alive), m.ID)
-		say(descVoter, one(m.Voter), m.ID)
+// collector reads metrics from the node at each scrape.
+type collector func(scrape)
+
+// Describe names none, which makes it an unchecked collector: the registry checks what is collected.
+func (collector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c collector) Collect(to chan<- prometheus.Metric) { c(to) }
+
+// scrape takes the metrics of one scrape.
+type scrape chan<- prometheus.Metric
+
+func (to scrape) gauge(name, help string, value float64) { to.labeled(name, help, value, nil) }
+
+func (to scrape) labeled(name, help string, value float64, labels prometheus.Labels) {
+	to <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, value)
+}
+
+func (to scrape) counter(name, help string, value float64) {
+	to <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, nil), prometheus.CounterValue, value)
+}
+
+// collect reads sizes, positions and members. It costs a few locks, a few stats of files and no walk through the state.
+func (n *Node) collect(to scrape) {
+	s, state, found := n.Status(), n.machine.Stats(), n.Divergence()
+	_, leads := n.lead.current()
+	free, disk := n.cfg.disk(n.cfg.Dir)
+	room, _ := n.space.last()
+	v := n.machine.View()
+	defer v.Close()
+	backup, _ := v.LastBackup()
+	tried := v.Backups()
+	diverged := slices.ContainsFunc(v.Alarms(), func(a fsm.Alarm) bool { return a.Kind == fsm.Divergence })
+
+	to.gauge("stoker_is_leader", "1 on the node that leads.", one(leads))
+	to.gauge("stoker_has_leader", "1 while this node knows a leader.", one(s.Leader != ""))
+	to.gauge("stoker_term", "Raft's term.", float64(s.Term))
+	to.gauge("stoker_last_log_index", "The last entry in this node's log.", float64(s.LastLog))
+	to.gauge("stoker_commit_index", "The last entry this node knows to be committed.", float64(s.Commit))
+	to.gauge("stoker_applied_index", "The last entry this node's machine has applied.", float64(s.Index))
+	to.gauge("stoker_epoch", "The cluster's epoch: one more after each restore.", float64(s.Epoch))
+	to.gauge("stoker_log_bytes", "Size of log and snapshots.", float64(s.LogBytes))
+	to.gauge("stoker_state_bytes", "Size of the state's file.", float64(s.Bytes))
+	to.gauge("stoker_state_free_bytes", "Bytes of the state's file that are gaps. It is written anew when half of it is.", float64(state.FreeBytes))
+	to.gauge("stoker_state_unflushed_bytes", "Bytes of the state that are in memory and not in the file yet.", float64(state.Unflushed))
+	to.gauge("stoker_state_views", "Open views of the state.", float64(state.Views))
+	to.counter("stoker_state_flushes_total", "Flushes of the state into its file.", float64(state.Flushes))
+	to.counter("stoker_state_flush_rows_total", "Rows that they wrote.", float64(state.FlushRows))
+	to.counter("stoker_state_flush_bytes_total", "Bytes that they wrote.", float64(state.FlushSize))
+	to.counter("stoker_state_flush_seconds_total", "Time that they took.", state.FlushTime.Seconds())
+	to.gauge("stoker_disk_free_bytes", "Free bytes on the disk of the data folder.", float64(free))
+	to.gauge("stoker_disk_room", "What the disk can take: 2 ample; 1 low, the node does not want to lead; 0 full, nothing is appended to the log.", float64(full-room))
+	to.gauge("stoker_disk_bytes", "Size of that disk.", float64(disk))
+	to.gauge("stoker_certificate_expiry_timestamp_seconds", "When this node's certificate for the cluster port ends, in seconds since 1970.", float64(n.cfg.TLS.show().Leaf.NotAfter.Unix()))
+	to.gauge("stoker_feature_level", "The cluster's feature level: what its commands may be and do.", float64(v.Level()))
+	to.gauge("stoker_backup_timestamp_seconds", "When the newest backup that the schedule made began, in seconds since 1970; 0 if there is none.", float64(backup.At)/1e9)
+	to.gauge("stoker_backup_failed", "1 if the newest attempt of the schedule made no backup.", one(len(tried) > 0 && tried[0].Error != ""))
+	to.counter("stoker_state_hashes_compared_total", "Hashes of other members' states that were compared with this node's.", float64(found.Compared))
+	to.counter("stoker_state_hash_mismatches_total", "Those of them that were not this node's. It must stay 0.", float64(found.Mismatches))
+	to.counter("stoker_state_scrubs_total", "Walks through this node's own rows.", float64(found.Scrubs))
+	to.counter("stoker_state_scrubs_rotten_total", "Those that found a row to be wrong. It must stay 0.", float64(found.Rotten))
+	to.labeled("stoker_node_info", "1, with the node's id and the version of its binary.", 1, prometheus.Labels{"node": s.ID, "version": s.Version})
+	to.labeled("stoker_alarm", "1 while an alarm of the kind stands: nothing is spent then.", one(diverged), prometheus.Labels{"kind": string(fsm.Divergence)})
+	for _, m := range s.Members {
+		member := prometheus.Labels{"member": m.ID}
+		to.labeled("stoker_member_alive", "1 if the member has answered this node lately.", one(m.Alive), member)
+		to.labeled("stoker_member_voter", "1 if the member has a vote.", one(m.Voter), member)
 		if m.Contact < 0 {
 			continue // never heard of: nothing is known of its log and clock
 		}
-		say(descLag, float64(m.Lag), m.ID)
-		say(descOffset, m.Offset.Seconds(), m.ID)
+		to.labeled("stoker_member_lag_entries", "Entries that the member's machine is behind the furthest one known.", float64(m.Lag), member)
+		to.labeled("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", m.Offset.Seconds(), member)
 	}
 }
 
-func (n *Node) look() *look {
-	l := &look{Status: n.Status()}
-	_, l.leads = n.lead.current()
-	l.state, l.found = n.machine.Stats(), n.Divergence()
-	l.free, l.disk = n.cfg.disk(n.cfg.Dir)
-	l.room, _ = n.space.last()
-	l.expires = n.cfg.TLS.show().Leaf.NotAfter
-	v := n.machine.View()
-	defer v.Close()
-	l.level, l.alarms = v.Level(), v.Alarms()
-	if b, ok := v.LastBackup(); ok {
-		l.backup = b.At
+// collectSurvey shows the last survey; before there was one, nothing.
+func (n *Node) collectSurvey(to scrape) {
+	s := n.surveyed.Load()
+	if s == nil {
+		return
 	}
-	if all := v.Backups(); len(all) > 0 {
-		l.backupFailed = all[0].Error != ""
+	off := int64(0)
+	for _, one := range s.Off {
+		off += max(one.Credits-one.Ledger, one.Ledger-one.Credits)
 	}
-	return l
+	to.gauge("stoker_ledger_imbalance_credits", "By how much credits and ledgers differed, all users together, in the last survey of the state. It must be 0.", float64(off))
+	to.counter("stoker_ledger_users_checked_total", "Users whose ledger was added up by surveys.", float64(s.checked))
+	to.gauge("stoker_survey_timestamp_seconds", "When the last survey of the whole state ended, in seconds since 1970.", float64(s.at.UnixNano())/1e9)
+	to.gauge("stoker_users", "Users there were in the last survey.", float64(s.Users))
+	to.gauge("stoker_objects", "Published objects there were in the last survey.", float64(s.Objects))
+	to.gauge("stoker_objects_bytes", "Bytes of those objects.", float64(s.ObjectBytes))
+	to.gauge("stoker_dead_letters_listed", "Dead letters listed in the last survey.", float64(s.Dead))
 }
 
 // DiskSpace is [store.Room], or zeros if the system does not say.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,8 +40,8 @@ type Node struct {
 
 	metrics  *metrics
 	tracer   trace.Tracer
-	tracing  bool // the tracer records
-	surveyor surveyor
+	tracing  bool                     // the tracer records
+	surveyed atomic.Pointer[surveyed] // nil before the first survey has ended
 
 	// the cluster port and what listens there
 	port    *port
@@ -58,7 +59,7 @@ type Node struct {
 	space     space
 	transport *transport
 	acks      *acks
-	spread    spread
+	spread    wakeup // of spreadCommits
 	raft      *raft.Raft
 	machine   *fsm.Machine
 	applied   *progress
@@ -78,13 +79,12 @@ type Node struct {
 	nextTimer deadline
 	closed    atomic.Bool // while it leads: there is no room for commands that need some
 	roster    *roster
-	stale     chan struct{} // the roster may have changed
+	stale     wakeup        // the roster may have changed
 	gone      chan struct{} // closed when this node was removed
 	departed  sync.Once
 	orders    chan struct{} // of capacity 1: one order about members at a time
 	peers     peers
 	compared  compared
-	scrubbed  scrubbed
 	kept      *snapshots
 
 	ctx    context.Context // ends when the node stops
@@ -102,9 +102,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	c = c.withDefaults()
 	n := &Node{
-		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, spread: spread{make(chan struct{}, 1)},
-		began: time.Now(), unlocks: make(chan struct{}), peers: peers{last: map[string]heard{}, clocks: map[string]clockReading{}},
-		roster: newRoster(c.Members), stale: make(chan struct{}, 1), gone: make(chan struct{}), orders: make(chan struct{}, 1),
+		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, spread: make(wakeup, 1),
+		began: time.Now(), unlocks: make(chan struct{}), peers: peers{fresh: freshFor * c.Timing.Probe, last: map[string]heard{}, clocks: map[string]clockReading{}},
+		roster: newRoster(c.Members), stale: make(wakeup, 1), gone: make(chan struct{}), orders: make(chan struct{}, 1),
 	}
 	n.clock = &clock{wall: n.Now}
 	now := n.Now
@@ -112,13 +112,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.metrics, n.tracer = newMetrics(c.Metrics), c.Tracing.Tracer("stoker")
 	_, off := n.tracer.(noop.Tracer)
 	n.tracing = !off
-	n.acks = newAcks(n.spread.look)
+	n.acks = newAcks(n.spread.wake)
 	n.space = space{dir: c.Dir, least: c.MinFree, ask: c.disk, log: c.Log}
-	for _, m := range c.Members {
-		if m.ID == c.ID {
-			n.self = m
-		}
-	}
+	n.self = c.Members[slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == c.ID })]
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err := n.start(ctx); err != nil {
 		n.shutdown()
@@ -210,7 +206,7 @@ func (n *Node) openDisk() (snaps raft.SnapshotStore, empty bool, err error) {
 	n.machine.Subscribe(func(c fsm.Changes) {
 		n.nextTimer.set(c.NextTimer)
 		if c.Members {
-			n.lookAgain()
+			n.stale.wake()
 		}
 	})
 	n.machine.Subscribe(n.metrics.totals.add)
@@ -273,7 +269,7 @@ func (n *Node) serve() {
 	}}
 	n.batcher = &batcher{
 		raft: n.raft, clock: n.clock, level: n.machine.Level, rows: n.machine.Rows, room: n.roomHere,
-		done: n.spread.look, metrics: n.metrics, settled: n.settled,
+		done: n.spread.wake, metrics: n.metrics, settled: n.settled,
 	}
 	n.batcher.begin()
 	n.machine.Subscribe(n.tellMoves)
@@ -286,18 +282,18 @@ func (n *Node) serve() {
 	}
 	n.watchLeader()
 	n.leading.Go(func() { n.lead.follow(n.ctx) })
-	n.wg.Go(func() { n.proposer.run(n.ctx) })
-	n.wg.Go(func() { n.spreadCommits(n.ctx) })
-	n.wg.Go(func() { n.watchSpace(n.ctx) })
-	n.wg.Go(func() { n.followRoster(n.ctx) })
+	n.WhileRunning(n.proposer.run)
+	n.WhileRunning(n.spreadCommits)
+	n.WhileRunning(n.watchSpace)
+	n.WhileRunning(n.followRoster)
 	n.wg.Go(n.stand)
-	n.wg.Go(func() { n.announce(n.ctx) })
-	n.wg.Go(func() { n.survey(n.ctx) })
-	n.wg.Go(func() { n.compare(n.ctx) })
-	n.wg.Go(func() { n.scrub(n.ctx) })
+	n.WhileRunning(n.announce)
+	n.WhileRunning(n.survey)
+	n.WhileRunning(n.compare)
+	n.WhileRunning(n.scrub)
 	n.wg.Go(func() { n.compact(n.ctx, worthCompacting) })
-	n.cfg.Metrics.MustRegister(gauges{n}, &n.surveyor)
-	n.wg.Go(func() { n.tendIdentity(n.ctx) })
+	n.cfg.Metrics.MustRegister(collector(n.collect), collector(n.collectSurvey))
+	n.WhileRunning(n.tendIdentity)
 	n.WhileLeader("genesis", n.genesis)
 	n.WhileLeader("timers", n.timers)
 	n.WhileLeader("clock", n.steady)
@@ -342,9 +338,7 @@ func (n *Node) Yield(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if pause(ctx, retryEvery) != nil {
 			n.log.Info("leadership was not handed over; the others elect", "err", err)
 			return
 		}
@@ -409,9 +403,13 @@ func (n *Node) shutdown() error {
 }
 
 // asRefusal is the machine's refusal in an error.
-func asRefusal(err error) (*fsm.Refusal, bool) {
-	var r *fsm.Refusal
-	return r, errors.As(err, &r)
+func asRefusal(err error) (*fsm.Refusal, bool) { return errors.AsType[*fsm.Refusal](err) }
+
+// peek reads one value of what this node has applied.
+func peek[V any](n *Node, read func(*fsm.View) V) V {
+	v := n.machine.View()
+	defer v.Close()
+	return read(v)
 }
 
 // Subscribe adds a listener to this node's machine: it is called in order after

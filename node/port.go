@@ -70,10 +70,8 @@ func (p *port) accept() {
 				return
 			}
 			p.log.Warn("accept on the cluster port", "err", err)
-			select { // out of file descriptors, most likely: let some go
-			case <-p.ctx.Done():
+			if pause(p.ctx, 100*time.Millisecond) != nil { // out of file descriptors, most likely: let some go
 				return
-			case <-time.After(100 * time.Millisecond):
 			}
 			continue
 		}
@@ -360,6 +358,7 @@ func Caller(r *http.Request) string {
 
 // peers is what the other members last said of themselves.
 type peers struct {
+	fresh  time.Duration // how old a member's last answer may be while it counts as alive
 	mu     sync.Mutex
 	last   map[string]heard
 	clocks map[string]clockReading
@@ -367,9 +366,9 @@ type peers struct {
 
 // heard is one answer to a probe.
 type heard struct {
-	report report
-	at     time.Time // when it came
-	well   time.Time // since when it has answered without a gap, and kept up; zero: it does not
+	report
+	at   time.Time // when it came
+	well time.Time // since when it has answered without a gap, and kept up; zero: it does not
 }
 
 // report is what a node says of itself to another.
@@ -405,15 +404,8 @@ const keepsUp = 256
 // probe asks another member's status, again and again, until ctx ends, and says
 // where this node listens.
 func (n *Node) probe(ctx context.Context, member string) {
-	tick := time.NewTicker(n.cfg.Timing.Probe)
-	defer tick.Stop()
-	for {
+	for range every(ctx, n.cfg.Timing.Probe) {
 		n.probeOnce(ctx, member)
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 
@@ -421,18 +413,15 @@ func (n *Node) probeOnce(ctx context.Context, member string) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.RPC)
 	defer cancel()
 	sent, index := time.Now(), n.machine.Index()
-	b, err := n.ask(ctx, member, pathStatus, []byte(n.self.Addr))
+	var r report
+	err := n.askInto(ctx, member, pathStatus, []byte(n.self.Addr), fsm.Decode, &r)
 	if errors.Is(err, ErrRemoved) {
 		n.depart(member)
 	}
-	if errors.Is(err, errOutOfTime) && n.askDate(ctx, member) == nil {
+	if errors.Is(err, errOutOfTime) && n.askDate(ctx, member) {
 		n.tellClock()
 	}
-	if err != nil {
-		return
-	}
-	var r report
-	if fsm.Decode(b, &r) != nil || r.ID != member || len(r.Hash) != 32 {
+	if err != nil || r.ID != member || len(r.Hash) != 32 {
 		return
 	}
 	now := time.Now()
@@ -442,7 +431,7 @@ func (n *Node) probeOnce(ctx context.Context, member string) {
 	h, was := heard{report: r, at: now}, n.peers.last[member]
 	if r.Index+keepsUp >= index {
 		h.well = now
-		if !was.well.IsZero() && now.Sub(was.at) <= n.fresh() {
+		if !was.well.IsZero() && now.Sub(was.at) <= n.peers.fresh {
 			h.well = was.well
 		}
 	}
@@ -464,15 +453,12 @@ func (n *Node) follow(member string, r report) {
 	}
 }
 
-// fresh is how old a member's last answer may be while it counts as alive.
-func (n *Node) fresh() time.Duration { return freshFor * n.cfg.Timing.Probe }
-
 // get gives a member's last answer, if it is fresh.
-func (p *peers) get(member string, fresh time.Duration) (heard, bool) {
+func (p *peers) get(member string) (heard, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	h, ok := p.last[member]
-	return h, ok && time.Since(h.at) <= fresh
+	return h, ok && time.Since(h.at) <= p.fresh
 }
 
 // forget drops what a member has said that is one no more.

@@ -245,10 +245,7 @@ func (r *AtRest) Opens(sealKeys ...[]byte) error {
 			if len(s.Sealed) == 0 {
 				continue
 			}
-			if !slices.ContainsFunc(sealKeys, func(key []byte) bool {
-				_, err := Unseal(key, purposeOf(use, s.ID), s.Sealed)
-				return err == nil
-			}) {
+			if _, err := unsealAny(sealKeys, purposeOf(use, s.ID), s.Sealed); err != nil {
 				return fmt.Errorf("node: the seal key does not open secret %s/%s: bring the seal.key that the nodes of this cluster had when the backup was made", use, s.ID)
 			}
 		}

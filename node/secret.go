@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
@@ -13,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -104,11 +104,7 @@ func (n *Node) allHold(ctx context.Context, key string) error {
 			continue
 		}
 		var ids []string
-		b, err := n.ask(ctx, m.ID, pathSealKeys, nil)
-		if err == nil {
-			err = json.Unmarshal(b, &ids)
-		}
-		switch {
+		switch err := n.askInto(ctx, m.ID, pathSealKeys, nil, json.Unmarshal, &ids); {
 		case err != nil:
 			lack = append(lack, m.ID+" does not answer")
 		case !slices.Contains(ids, key):
@@ -151,9 +147,7 @@ func (n *Node) Seal(purpose string, plain []byte) ([]byte, error) {
 // SealFor is Seal that says with which key, for commands that are refused when
 // it is in force no more.
 func (n *Node) SealFor(purpose string, plain []byte) (sealed []byte, key string, err error) {
-	v := n.machine.View()
-	key = v.SealKey()
-	v.Close()
+	key = peek(n, (*fsm.View).SealKey)
 	with, err := n.sealKey(key)
 	if err == nil {
 		sealed, err = Seal(with, purpose, plain)
@@ -164,16 +158,31 @@ func (n *Node) SealFor(purpose string, plain []byte) (sealed []byte, key string,
 // Unseal opens what Seal sealed on any node with the same key. What it opened it
 // remembers: a request's keys are sealed rows. Nobody may change what it gives.
 func (n *Node) Unseal(purpose string, sealed []byte) ([]byte, error) {
-	return n.opened.get(purpose, sealed, func() ([]byte, error) {
-		plain, err := Unseal(n.cfg.SealKey, purpose, sealed)
-		for _, older := range n.cfg.OldSealKeys {
-			if err == nil {
-				break
-			}
-			plain, err = Unseal(older, purpose, sealed)
+	o, name := &n.opened, purpose+"\x00"+string(sealed)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if plain, ok := o.known[name]; ok {
+		return plain, nil
+	}
+	plain, err := unsealAny(n.sealKeys(), purpose, sealed)
+	if err != nil {
+		return nil, err
+	}
+	if o.known == nil || len(o.known) >= openedLimit {
+		o.known = map[string][]byte{}
+	}
+	o.known[name] = plain
+	return plain, nil
+}
+
+// unsealAny opens with the first key that fits.
+func unsealAny(keys [][]byte, purpose string, sealed []byte) (plain []byte, err error) {
+	for _, key := range keys {
+		if plain, err = Unseal(key, purpose, sealed); err == nil {
+			return plain, nil
 		}
-		return plain, err
-	})
+	}
+	return nil, cmp.Or(err, errors.New("node: there is no seal key"))
 }
 
 // openedLimit is how many secrets a node remembers before it forgets all of them.
@@ -183,24 +192,6 @@ const openedLimit = 256
 type opened struct {
 	mu    sync.Mutex
 	known map[string][]byte
-}
-
-func (o *opened) get(purpose string, sealed []byte, open func() ([]byte, error)) ([]byte, error) {
-	name := purpose + "\x00" + string(sealed)
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if plain, ok := o.known[name]; ok {
-		return plain, nil
-	}
-	plain, err := open()
-	if err != nil {
-		return nil, err
-	}
-	if o.known == nil || len(o.known) >= openedLimit {
-		o.known = map[string][]byte{}
-	}
-	o.known[name] = plain
-	return plain, nil
 }
 
 // watchSealKey ends the node if no key that it holds opens the cluster's secrets: it would answer with errors, and what is sealed
@@ -223,10 +214,7 @@ func (n *Node) watchSealKey() {
 			err = n.applied.wait(n.ctx, index+1)
 		}
 		if err != nil {
-			select {
-			case <-time.After(retryEvery):
-			case <-n.ctx.Done():
-			}
+			pause(n.ctx, retryEvery)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -89,13 +90,13 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Co
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open the file of a new snapshot: %w", err), sink.Cancel())
 	}
-	return &steadySink{sink, f, store.NewBehind(f)}, nil
+	return &steadySink{sink, sync.OnceValue(f.Close), store.NewBehind(f)}, nil
 }
 
 // steadySink is a snapshot that is being written, a few MB of which at most wait for the disk.
 type steadySink struct {
 	raft.SnapshotSink
-	file   *os.File // its own, for another look at what is written
+	shut   func() error // closes behind's own handle of the file, once: Raft closes a sink after Persist has
 	behind *store.Behind
 }
 
@@ -108,15 +109,6 @@ func (s *steadySink) Write(b []byte) (int, error) {
 func (s *steadySink) Close() error { return errors.Join(s.SnapshotSink.Close(), s.shut()) }
 
 func (s *steadySink) Cancel() error { return errors.Join(s.SnapshotSink.Cancel(), s.shut()) }
-
-// shut closes the file, once: Raft closes a sink after Persist has.
-func (s *steadySink) shut() error {
-	f := s.file
-	if s.file = nil; f == nil {
-		return nil
-	}
-	return f.Close()
-}
 
 const (
 	// compactFrom is how much of the state's file must be gaps, in bytes, before it is written anew; half of the file must be, too.

@@ -130,16 +130,9 @@ func (s *space) take(bytes, keeps int64) error {
 
 // watchSpace looks every second, until ctx ends.
 func (n *Node) watchSpace(ctx context.Context) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
+	for range every(ctx, time.Second) {
 		n.space.look()
 		n.space.stuck() // what it misses is missed, whether somebody asks or not
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 )
 
@@ -77,7 +77,7 @@ func (n *Node) Status() Status {
 	}
 	top := own.Index
 	for _, m := range n.roster.all() {
-		h, alive := n.peers.get(m.ID, n.fresh())
+		h, alive := n.peers.get(m.ID)
 		if m.ID == n.cfg.ID {
 			h, alive = heard{report: own, at: time.Now()}, true
 		}
@@ -86,13 +86,13 @@ func (n *Node) Status() Status {
 			contact = time.Since(h.at)
 		}
 		offset, _ := n.ClockOff(m.ID)
-		top = max(top, h.report.Index)
+		top = max(top, h.Index)
 		s.Members = append(s.Members, MemberStatus{
 			ID: m.ID, Addr: m.Addr, HTTP: m.HTTP, Voter: m.Voter, Drain: m.Draining, Since: m.Since, Alive: alive,
-			Role: h.report.Role, Version: h.report.Version, Level: h.level(), Index: h.report.Index,
+			Role: h.Role, Version: h.Version, Level: h.level(), Index: h.Index,
 			Contact: contact, Offset: offset, Clock: n.ClockTrouble(m.ID),
-			Hash: hex.EncodeToString(h.report.Hash), HashAt: h.report.HashAt,
-			Free: h.report.Free, Room: h.report.Room.String(),
+			Hash: hex.EncodeToString(h.Hash), HashAt: h.HashAt,
+			Free: h.Free, Room: h.Room.String(),
 		})
 	}
 	for i := range s.Members {
@@ -120,25 +120,11 @@ func (n *Node) serveStatus(w http.ResponseWriter, r *http.Request) {
 	if addr, err := io.ReadAll(io.LimitReader(r.Body, maxAddr)); err == nil {
 		n.roster.hear(Caller(r), string(addr))
 	}
-	b, err := cbor.Marshal(n.report())
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Write(b)
+	writeCBOR(w, n.report())
 }
 
-func roleOf(s raft.RaftState) string {
-	switch s {
-	case raft.Leader:
-		return "leader"
-	case raft.Follower:
-		return "follower"
-	case raft.Candidate:
-		return "candidate"
-	}
-	return "shutdown"
-}
+// roleOf is leader, follower, candidate or shutdown.
+func roleOf(s raft.RaftState) string { return strings.ToLower(s.String()) }
 
 // folderBytes is what a folder's files hold. Files that vanish meanwhile do not count.
 func folderBytes(dir string) int64 {

@@ -87,7 +87,7 @@ func (n *Node) Span(ctx context.Context, name string, o ...trace.SpanStartOption
 	if !n.tracing || !trace.SpanContextFromContext(ctx).IsSampled() {
 		return ctx, func(error) {}
 	}
-	return n.begin(ctx, name, o...)
+	return n.RootSpan(ctx, name, o...)
 }
 
 // RootSpan is Span, but begins a trace where there is none.
@@ -95,10 +95,6 @@ func (n *Node) RootSpan(ctx context.Context, name string, o ...trace.SpanStartOp
 	if !n.tracing {
 		return ctx, func(error) {}
 	}
-	return n.begin(ctx, name, o...)
-}
-
-func (n *Node) begin(ctx context.Context, name string, o ...trace.SpanStartOption) (context.Context, func(error)) {
 	ctx, span := n.tracer.Start(ctx, name, append(o, trace.WithAttributes(attribute.String("stoker.node", n.cfg.ID)))...)
 	return ctx, func(err error) {
 		if err != nil {

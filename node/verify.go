@@ -16,9 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/store"
@@ -86,16 +84,11 @@ func (n *Node) proof(ctx context.Context, scrub bool) proof {
 		defer cancel()
 		n.scrubOnce(ctx, func(int) error { return ctx.Err() }) // cut short it leaves what the last one found
 	}
-	return proof{n.cfg.ID, n.cfg.Version, n.machine.Trail(), n.scrubbed.get()}
+	return proof{n.cfg.ID, n.cfg.Version, n.machine.Trail(), n.Divergence().Last}
 }
 
 func (n *Node) serveProof(w http.ResponseWriter, r *http.Request) {
-	b, err := cbor.Marshal(n.proof(r.Context(), r.URL.Query().Has(scrubNow)))
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Write(b)
+	writeCBOR(w, n.proof(r.Context(), r.URL.Query().Has(scrubNow)))
 }
 
 // Verify asks every member for what it remembers of its running hash and holds
@@ -111,9 +104,7 @@ func (n *Node) Verify(ctx context.Context, scrub bool) Verification {
 	wg.Wait()
 	v.group(seats)
 	v.locate()
-	view := n.machine.View()
-	defer view.Close()
-	v.Alarms = view.Alarms()
+	v.Alarms = peek(n, (*fsm.View).Alarms)
 	if first, after := v.First, v.LastEqual; first > 0 {
 		v.Entries = n.told(after, first)
 	} else if len(v.Alarms) > 0 { // who was wrong is gone; what it was about is in the log
@@ -123,8 +114,8 @@ func (n *Node) Verify(ctx context.Context, scrub bool) Verification {
 }
 
 func (n *Node) askProof(ctx context.Context, id string, scrub bool) NodeProof {
-	h, _ := n.peers.get(id, 0)
-	out := NodeProof{ID: id, Version: h.report.Version, Clock: n.ClockTrouble(id)}
+	h, _ := n.peers.get(id)
+	out := NodeProof{ID: id, Version: h.Version, Clock: n.ClockTrouble(id)}
 	var p proof
 	var err error
 	if id == n.cfg.ID {
@@ -136,10 +127,7 @@ func (n *Node) askProof(ctx context.Context, id string, scrub bool) NodeProof {
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		var b []byte
-		if b, err = n.ask(ctx, id, path, nil); err == nil {
-			err = fsm.Decode(b, &p)
-		}
+		err = n.askInto(ctx, id, path, nil, fsm.Decode, &p)
 	}
 	if err != nil {
 		out.Silent = err.Error()
@@ -154,15 +142,7 @@ func (n *Node) askProof(ctx context.Context, id string, scrub bool) NodeProof {
 
 // hashAt finds an entry in a trail.
 func hashAt(trail []fsm.Footprint, index uint64) ([32]byte, bool) {
-	i, found := slices.BinarySearchFunc(trail, index, func(f fsm.Footprint, index uint64) int {
-		switch {
-		case f.Index < index:
-			return -1
-		case f.Index > index:
-			return 1
-		}
-		return 0
-	})
+	i, found := slices.BinarySearchFunc(trail, index, func(f fsm.Footprint, index uint64) int { return cmp.Compare(f.Index, index) })
 	if !found {
 		return [32]byte{}, false
 	}
@@ -289,16 +269,16 @@ type compared struct {
 	said   map[string][]fsm.Footprint // by member: what was not compared yet
 	differ map[string]uint64          // by member: an entry at which it was found to differ
 	counts Divergence
-	looked time.Time // when the last difference was looked into
+	next   time.Time // before which no difference is looked into; compare's own, without the lock
 }
 
 // Divergence counts what was held against what on this node since it started.
 type Divergence struct {
-	Compared   uint64    // hashes of other members
-	Mismatches uint64    // of them that were not this node's
-	Scrubs     uint64    // walks through this node's own rows
-	Rotten     uint64    // of them that found a row to be wrong
-	Scrubbed   time.Time // when the last one ended; zero: none yet
+	Compared   uint64 // hashes of other members
+	Mismatches uint64 // of them that were not this node's
+	Scrubs     uint64 // walks through this node's own rows
+	Rotten     uint64 // of them that found a row to be wrong
+	Last       Scrub  // what the last one found
 }
 
 const (
@@ -358,21 +338,15 @@ func (c *compared) check(m *fsm.Machine) map[string]uint64 {
 
 // due says whether it is time to look into a difference, and that it is done.
 func (c *compared) due() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.looked.IsZero() && time.Since(c.looked) < lookAgain {
+	if time.Now().Before(c.next) {
 		return false
 	}
-	c.looked = time.Now()
+	c.next = time.Now().Add(lookAgain)
 	return true
 }
 
 // unknown has a difference looked into again soon: the cluster does not know of it.
-func (c *compared) unknown() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.looked = time.Now().Add(lookSoon - lookAgain)
-}
+func (c *compared) unknown() { c.next = time.Now().Add(lookSoon) }
 
 // Divergence counts.
 func (n *Node) Divergence() Divergence {
@@ -383,17 +357,10 @@ func (n *Node) Divergence() Divergence {
 
 // compare runs until ctx ends.
 func (n *Node) compare(ctx context.Context) {
-	tick := time.NewTicker(n.cfg.Timing.Probe)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range every(ctx, n.cfg.Timing.Probe) {
 		differ := n.compared.check(n.machine)
 		maps.DeleteFunc(differ, func(member string, _ uint64) bool {
-			_, up := n.peers.get(member, freshFor*n.cfg.Timing.Probe)
+			_, up := n.peers.get(member)
 			return !up // it ended, as it should
 		})
 		if len(differ) > 0 && n.compared.due() {
@@ -432,10 +399,7 @@ func (n *Node) diverged(ctx context.Context, differ map[string]uint64) {
 
 // alarm has the cluster stop spending, unless it has already for this; false: it could not be told.
 func (n *Node) alarm(ctx context.Context, a fsm.RaiseAlarm) (told bool) {
-	view := n.machine.View()
-	standing := view.Alarms()
-	view.Close()
-	for _, s := range standing {
+	for _, s := range peek(n, (*fsm.View).Alarms) {
 		news := slices.ContainsFunc(a.Nodes, func(id string) bool { return !slices.Contains(s.Nodes, id) })
 		if s.Kind == a.Kind && s.Index <= a.Index && !news {
 			return true
@@ -459,12 +423,6 @@ const (
 	breathFor  = 4        // times as long as the step took
 	restFactor = 20
 )
-
-// scrubbed is what the last walk through this node's rows found.
-type scrubbed struct {
-	mu   sync.Mutex
-	last Scrub
-}
 
 // Scrub is one walk through a node's own rows, held against the digest that its
 // state carries.
@@ -536,18 +494,13 @@ func (n *Node) scrubOnce(ctx context.Context, pace func(int) error) (Scrub, erro
 		return Scrub{}, gaveUp
 	}
 	s := Scrub{Index: v.Index(), Rows: rows, Took: time.Since(began).Nanoseconds(), At: n.cfg.Wall()}
+	n.compared.mu.Lock()
 	if err != nil {
 		s.Wrong = err.Error()
-	}
-	n.scrubbed.mu.Lock()
-	n.scrubbed.last = s
-	n.scrubbed.mu.Unlock()
-	n.compared.mu.Lock()
-	n.compared.counts.Scrubs++
-	n.compared.counts.Scrubbed = s.At
-	if err != nil {
 		n.compared.counts.Rotten++
 	}
+	n.compared.counts.Scrubs++
+	n.compared.counts.Last = s
 	n.compared.mu.Unlock()
 	if err == nil && rows > 0 {
 		if err := n.machine.Vouch(); err != nil {
@@ -566,12 +519,6 @@ func (n *Node) scrubOnce(ctx context.Context, pace func(int) error) (Scrub, erro
 		n.quarantine(quarantined{Index: s.Index, At: s.At, Why: "its rows are not what it applied: " + s.Wrong})
 	}
 	return s, nil
-}
-
-func (s *scrubbed) get() Scrub {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last
 }
 
 // quarantineName is the file in the data folder of a node whose state cannot be
@@ -594,11 +541,7 @@ func (q quarantined) err(dir string) error {
 
 // quarantine ends this node, for good. What it holds stays for those who look.
 func (n *Node) quarantine(q quarantined) {
-	err := q.err(n.cfg.Dir)
-	if werr := writeQuarantine(n.cfg.Dir, q); werr != nil {
-		err = errors.Join(err, werr)
-	}
-	n.cfg.Exit(err)
+	n.cfg.Exit(errors.Join(q.err(n.cfg.Dir), writeQuarantine(n.cfg.Dir, q)))
 }
 
 func writeQuarantine(dir string, q quarantined) error {
@@ -640,88 +583,35 @@ const (
 	walkPause  = 30 * time.Second
 )
 
-// surveyor walks through this node's own state, again and again, and keeps the
-// sums of the last whole walk. It is what tells that a ledger is not in balance.
-type surveyor struct {
-	mu      sync.Mutex
-	last    fsm.Survey
-	at      time.Time // the end of the last walk; zero: none yet
-	checked int       // users, ever
+// surveyed is the sums of a whole walk through this node's own state.
+type surveyed struct {
+	fsm.Survey
+	at      time.Time // its end
+	checked int       // users, in all walks so far
 }
 
-// survey walks until ctx ends.
+// survey walks again and again, until ctx ends. It is what tells that a ledger is not in balance.
 func (n *Node) survey(ctx context.Context) {
-	for rest := time.Duration(0); ; rest = walkPause {
-		if pause(ctx, rest) != nil {
-			return
-		}
+	for checked := 0; ctx.Err() == nil; pause(ctx, walkPause) {
 		var s fsm.Survey
-		for found := 0; !n.surveyStep(&s); found = len(s.Off) {
-			for _, off := range s.Off[found:] {
-				n.log.Error("a user's credits are not the sum of the ledger", "user", off.User, "credits", off.Credits, "ledger", off.Ledger)
-			}
+		for !n.surveyStep(&s) {
 			if pause(ctx, stepPause) != nil {
 				return
 			}
 		}
-		n.surveyor.mu.Lock()
-		n.surveyor.last, n.surveyor.at = s, time.Now()
-		n.surveyor.checked += s.Users
-		n.surveyor.mu.Unlock()
+		checked += s.Users
+		n.surveyed.Store(&surveyed{s, time.Now(), checked})
 	}
 }
 
+// surveyStep takes a step, and logs the ledgers that it found out of balance.
 func (n *Node) surveyStep(s *fsm.Survey) (done bool) {
 	v := n.machine.View()
 	defer v.Close()
-	return s.Step(v, surveyRows)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	found := len(s.Off)
+	done = s.Step(v, surveyRows)
+	for _, off := range s.Off[found:] {
+		n.log.Error("a user's credits are not the sum of the ledger", "user", off.User, "credits", off.Credits, "ledger", off.Ledger)
 	}
-}
-
-var (
-	descImbalance = desc("stoker_ledger_imbalance_credits", "By how much credits and ledgers differed, all users together, in the last survey of the state. It must be 0.")
-	descChecked   = desc("stoker_ledger_users_checked_total", "Users whose ledger was added up by surveys.")
-	descSurveyed  = desc("stoker_survey_timestamp_seconds", "When the last survey of the whole state ended, in seconds since 1970.")
-	descUsers     = desc("stoker_users", "Users there were in the last survey.")
-	descObjects   = desc("stoker_objects", "Published objects there were in the last survey.")
-	descBytes     = desc("stoker_objects_bytes", "Bytes of those objects.")
-	descDead      = desc("stoker_dead_letters_listed", "Dead letters listed in the last survey.")
-)
-
-// Describe is for the registry.
-func (s *surveyor) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descImbalance, descChecked, descSurveyed, descUsers, descObjects, descBytes, descDead} {
-		to <- d
-	}
-}
-
-// Collect shows the last walk; before there was one, nothing.
-func (s *surveyor) Collect(to chan<- prometheus.Metric) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.at.IsZero() {
-		return
-	}
-	say := func(d *prometheus.Desc, value float64, labels ...string) {
-		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
-	}
-	off := int64(0)
-	for _, one := range s.last.Off {
-		off += max(one.Credits-one.Ledger, one.Ledger-one.Credits)
-	}
-	say(descImbalance, float64(off))
-	to <- prometheus.MustNewConstMetric(descChecked, prometheus.CounterValue, float64(s.checked))
-	say(descSurveyed, float64(s.at.UnixNano())/1e9)
-	say(descUsers, float64(s.last.Users))
-	say(descObjects, float64(s.last.Objects))
-	say(descBytes, float64(s.last.ObjectBytes))
-	say(descDead, float64(s.last.Dead))
+	return done
 }

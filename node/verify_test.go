@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/store"
 )
 
 // leadAstray has one node's machine apply an entry that is in nobody's log.
@@ -146,7 +148,7 @@ func TestScrub(t *testing.T) {
 		time.Sleep(2 * time.Second) // everybody has applied it
 		id := c.others(c.leader().ID())[0].ID()
 		c.crash(id)
-		addRow(t, filepath.Join(c.dir, id, stateDir, "state.bolt"))
+		addRow(t, filepath.Join(c.dir, id, stateDir, "state.bolt"), func(*fsm.User) {})
 		must(c.start(id))
 		time.Sleep(time.Minute)
 		if err := c.exited(id); err == nil || !strings.Contains(err.Error(), "its rows are not what it applied") {
@@ -168,8 +170,25 @@ func TestScrub(t *testing.T) {
 	})
 }
 
+// TestSurvey_logsAnImbalance: also one that the last step of a walk finds, which in a small state is the only step.
+func TestSurvey_logsAnImbalance(t *testing.T) {
+	var logged strings.Builder
+	log := slog.New(slog.NewTextHandler(&logged, nil))
+	inCluster(t, func(c *Config) { c.Log = log }, []string{"n1"}, func(t *testing.T, c *cluster) {
+		c.user()
+		time.Sleep(2 * time.Second) // it is flushed
+		c.crash("n1")
+		addRow(t, filepath.Join(c.dir, "n1", stateDir, "state.bolt"), func(u *fsm.User) { u.Credits++ })
+		must(c.start("n1"))
+		time.Sleep(time.Second)
+	})
+	if !strings.Contains(logged.String(), "credits are not the sum of the ledger") {
+		t.Errorf("the log says:\n%s", &logged)
+	}
+}
+
 // addRow copies a user's row to another key, as store would have written it.
-func addRow(t *testing.T, path string) {
+func addRow(t *testing.T, path string, edit func(*fsm.User)) {
 	db, err := bolt.Open(path, 0o600, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -180,7 +199,12 @@ func addRow(t *testing.T, path string) {
 		if !strings.HasPrefix(string(k), "users\x00") {
 			return errors.New("there is no user")
 		}
-		key, val := append(slices.Clone(k[:len(k)-2]), "x\x00\x01"...), v[4:]
+		var u fsm.User
+		must(fsm.Decode(v[4:], &u))
+		edit(&u)
+		val, err := store.Encode(u)
+		must(err)
+		key := append(slices.Clone(k[:len(k)-2]), "x\x00\x01"...)
 		sum := crc32.Checksum(append(slices.Clone(key), val...), crc32.MakeTable(crc32.Castagnoli))
 		return b.Put(key, append(binary.LittleEndian.AppendUint32(nil, sum), val...))
 	})
