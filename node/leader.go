@@ -331,7 +331,8 @@ func (n *Node) genesis(ctx context.Context, _ uint64) {
 
 // abstention is how many heartbeats without a leader a node that would be a bad one leaves an election to the others. Each of them
 // has stood once by then, so if none has won, none can: this node's log is ahead, or they are no better.
-const abstention = 4
+// Raft takes up to three to miss its leader and refuses pre-votes until then; a candidate that was refused asks again within two.
+const abstention = 5
 
 // abstains says whether this node leaves the election to others for now: its wall clock is wrong, or its disk is full.
 func (n *Node) abstains() bool {
