@@ -91,7 +91,7 @@ type Recorder struct {
 	file string // "": only in memory
 
 	mu   sync.Mutex
-	last *totals // nil: nothing of this process was observed yet
+	last *Sample // counts since the process began; nil: nothing of this process was observed yet
 	kept kept
 }
 
@@ -100,28 +100,20 @@ type kept struct {
 	Day  []Sample `json:"day"`
 }
 
-// totals are counters since the process began.
-type totals struct {
-	requests, errors, done, failed, tries float64
-	commits                               []CommitBucket
-}
-
 // Observe takes the node's metrics at a time. What happened since the last call becomes a sample. The first call only says where counting begins.
 func (r *Recorder) Observe(families []*dto.MetricFamily, now time.Time) error {
-	t, s := read(families)
+	t := read(families)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.last == nil {
-		r.last = &t
+	was := r.last
+	if r.last = &t; was == nil {
 		return nil
 	}
-	was := r.last
-	r.last = &t
-	s.Requests, s.Errors = t.requests-was.requests, t.errors-was.errors
-	s.Done, s.Failed, s.Tries = t.done-was.done, t.failed-was.failed, t.tries-was.tries
-	for i, b := range t.commits {
-		if i < len(was.commits) {
-			b.Count -= was.commits[i].Count
+	s := Sample{Requests: t.Requests - was.Requests, Errors: t.Errors - was.Errors, Ready: t.Ready, Leases: t.Leases}
+	s.Done, s.Failed, s.Tries = t.Done-was.Done, t.Failed-was.Failed, t.Tries-was.Tries
+	for i, b := range t.Commits {
+		if i < len(was.Commits) {
+			b.Count -= was.Commits[i].Count
 		}
 		if b.Count > 0 {
 			s.Commits = append(s.Commits, b)
@@ -130,9 +122,9 @@ func (r *Recorder) Observe(families []*dto.MetricFamily, now time.Time) error {
 	s.At = now.Truncate(HourStep).Unix()
 	r.kept.Hour = put(r.kept.Hour, s, Hour)
 	s.At = now.Truncate(DayStep).Unix()
-	stretches := len(r.kept.Day)
+	begun := len(r.kept.Day) > 0 && r.kept.Day[len(r.kept.Day)-1].At == s.At
 	r.kept.Day = put(r.kept.Day, s, Day)
-	if len(r.kept.Day) == stretches {
+	if begun {
 		return nil
 	}
 	return r.save()
@@ -141,23 +133,16 @@ func (r *Recorder) Observe(families []*dto.MetricFamily, now time.Time) error {
 // put adds a sample behind the others, or to the last one if it is of the same stretch, and forgets what is older than the span. A clock that
 // was put back takes what was ahead of it along.
 func put(all []Sample, s Sample, span time.Duration) []Sample {
-	for len(all) > 0 && all[len(all)-1].At > s.At {
-		all = all[:len(all)-1]
-	}
+	all = slices.DeleteFunc(all, func(o Sample) bool { return o.At > s.At || o.At <= s.At-int64(span/time.Second) })
 	if n := len(all); n > 0 && all[n-1].At == s.At {
 		all[n-1].Add(s, false)
-	} else {
-		all = append(all, s)
+		return all
 	}
-	old := 0
-	for all[old].At <= s.At-int64(span/time.Second) {
-		old++
-	}
-	return slices.Delete(all, 0, old)
+	return append(all, s)
 }
 
 // read finds what is kept among a node's metrics.
-func read(families []*dto.MetricFamily) (t totals, s Sample) {
+func read(families []*dto.MetricFamily) (t Sample) {
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
 			label := func(name string) string {
@@ -170,34 +155,34 @@ func read(families []*dto.MetricFamily) (t totals, s Sample) {
 			}
 			switch f.GetName() {
 			case "stoker_http_requests_total":
-				t.requests += m.GetCounter().GetValue()
+				t.Requests += m.GetCounter().GetValue()
 				if label("code") >= "500" {
-					t.errors += m.GetCounter().GetValue()
+					t.Errors += m.GetCounter().GetValue()
 				}
 			case "stoker_items_total":
 				switch label("status") {
 				case "done":
-					t.done = m.GetCounter().GetValue()
+					t.Done = m.GetCounter().GetValue()
 				case "failed":
-					t.failed = m.GetCounter().GetValue()
+					t.Failed = m.GetCounter().GetValue()
 				}
 			case "stoker_attempts_failed_total":
-				t.tries += m.GetCounter().GetValue()
+				t.Tries += m.GetCounter().GetValue()
 			case "stoker_commit_seconds":
 				below := 0.0
 				for _, b := range m.GetHistogram().GetBucket() {
-					t.commits = append(t.commits, CommitBucket{Most: b.GetUpperBound(), Count: float64(b.GetCumulativeCount()) - below})
+					t.Commits = append(t.Commits, CommitBucket{Most: b.GetUpperBound(), Count: float64(b.GetCumulativeCount()) - below})
 					below = float64(b.GetCumulativeCount())
 				}
-				t.commits = append(t.commits, CommitBucket{Count: float64(m.GetHistogram().GetSampleCount()) - below})
+				t.Commits = append(t.Commits, CommitBucket{Count: float64(m.GetHistogram().GetSampleCount()) - below})
 			case "stoker_queue_ready_items":
-				s.Ready += m.GetGauge().GetValue()
+				t.Ready += m.GetGauge().GetValue()
 			case "stoker_leases":
-				s.Leases = m.GetGauge().GetValue()
+				t.Leases = m.GetGauge().GetValue()
 			}
 		}
 	}
-	return t, s
+	return t
 }
 
 // Samples are those of the last hour, or of the last day, the oldest first.

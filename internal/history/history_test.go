@@ -122,3 +122,19 @@ func TestSample_Add(t *testing.T) {
 		t.Errorf("two nodes at one time: %+v; each answers requests of its own, and all count the same items", leader)
 	}
 }
+
+// A node that has run for more than a day, and is killed, has lost one step of its figures at most.
+func TestRecorder_savesAfterAFullDay(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "history.json")
+	f, r := newFigures(), &Recorder{}
+	end := noon.Add(25 * time.Hour)
+	for at := noon; at.Before(end); at = at.Add(DayStep) {
+		f.observe(t, r, at)
+	}
+	r.file = file
+	f.observe(t, r, end)
+	again, err := Open(file)
+	if day := again.Samples(true); err != nil || len(day) == 0 || day[len(day)-1].At != end.Unix() {
+		t.Errorf("%d samples, none of the last step: %v", len(day), err)
+	}
+}
