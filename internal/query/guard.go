@@ -20,6 +20,8 @@ const (
 	maxMemory = 128 << 20 // bytes: sorts, groups, intermediate tables
 	maxValue  = 4 << 20   // bytes of one value
 	MaxSQL    = 100_000   // bytes of the statement
+
+	MaxTimeout = 60 * time.Second
 )
 
 // opening are the words that a statement may begin with.
@@ -170,9 +172,7 @@ func hint(said string) string {
 				names = append(names, c.Name)
 			}
 		}
-		if i := strings.LastIndexByte(name, '.'); i >= 0 {
-			name = name[i+1:]
-		}
+		name = name[strings.LastIndexByte(name, '.')+1:]
 		return didYouMean(name, names) + "; SELECT * FROM schema lists the columns of all tables"
 	}
 	return ""
@@ -213,56 +213,35 @@ func distance(a, b string) int {
 	return row[len(b)]
 }
 
-// The bounds of a statement.
-const (
-	Timeout    = 10 * time.Second // if nobody says
-	MaxTimeout = 60 * time.Second
-	Limit      = 10_000 // rows, if nobody says
-	MaxLimit   = 1_000_000
-)
-
 // tallyPath is the path of a statement that asks for the tallied column alone:
 // rows that nothing else is asked of cannot be told apart, so they are counted in
 // one walk and given out in order, and a GROUP BY need not sort them.
 const tallyPath = -1
 
-// tally is the source over counted values.
-type tally struct {
-	counts map[string]int
-	values []string // in order, those with rows left
-	left   int      // of the first
-	passed int64
-}
-
 // alive is how many rows are counted between two looks at the clock.
 const alive = 1024
 
-func newTally(s *session, rows iter.Seq[string]) *tally {
-	t := &tally{counts: map[string]int{}}
-	for v := range rows {
+// tally counts values and walks them in order, each as often as it came.
+func tally(s *session, values iter.Seq[string]) *source {
+	counts := map[string]int{}
+	for v := range values {
 		if s.visited++; s.visited%alive == 0 && s.ctx.Err() != nil {
 			break // SQLite asks for the same context, and ends the statement
 		}
-		t.counts[v]++
+		counts[v]++
 	}
-	t.values = append([]string{""}, slices.Sorted(maps.Keys(t.counts))...)
-	return t
+	rest := slices.Sorted(maps.Keys(counts))
+	now, left, passed := "", 0, int64(0)
+	return &source{
+		next: func() bool {
+			if left == 0 && len(rest) > 0 {
+				now, left, rest = rest[0], counts[rest[0]], rest[1:]
+			}
+			left, passed = left-1, passed+1
+			return left >= 0
+		},
+		value: func(int) any { return now },
+		id:    func() int64 { return passed },
+		close: func() {},
+	}
 }
-
-func (t *tally) next() bool {
-	t.passed++
-	if t.left--; t.left > 0 {
-		return true
-	}
-	if t.values = t.values[1:]; len(t.values) == 0 {
-		return false
-	}
-	t.left = t.counts[t.values[0]]
-	return true
-}
-
-func (t *tally) value(int) any { return t.values[0] }
-
-func (t *tally) id() int64 { return t.passed }
-
-func (t *tally) close() {}

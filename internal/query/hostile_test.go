@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/query"
@@ -112,19 +113,21 @@ func TestMemory(t *testing.T) {
 
 // TestDesk: two are let in, the third is told to wait once it has waited for a while.
 func TestDesk(t *testing.T) {
-	d := query.NewDesk()
-	leave, err := d.Enter(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := d.Enter(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := d.Enter(t.Context()); !errors.Is(err, query.ErrBusy) {
-		t.Fatal(err)
-	}
-	leave()
-	if _, err := d.Enter(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := query.NewDesk()
+		leave, err := d.Enter(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Enter(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Enter(t.Context()); !errors.Is(err, query.ErrBusy) {
+			t.Fatal(err)
+		}
+		leave()
+		if _, err := d.Enter(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

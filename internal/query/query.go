@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ func Open(ctx context.Context, v *fsm.View, archive Archive, secrets bool, sql s
 	case !slices.Contains(opening, first):
 		return nil, readOnly(first)
 	}
-	r := &Rows{sql: sql, timeout: timeout, session: &session{ctx: ctx, view: v, archive: archive, secrets: secrets, open: map[source]struct{}{}}}
+	r := &Rows{sql: sql, timeout: timeout, session: &session{ctx: ctx, view: v, archive: archive, secrets: secrets, open: map[*source]struct{}{}}}
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.panicked(p)
@@ -52,7 +53,7 @@ func (r *Rows) prepare(ctx context.Context) (err error) {
 	}
 	for _, t := range Tables {
 		if err := define(r.conn, r.session, t); err != nil {
-			return err
+			return fmt.Errorf("query: table %s: %w", t.Name, err)
 		}
 	}
 	if err := guard(r.conn); err != nil {
@@ -104,17 +105,8 @@ func (r *Rows) Next() (row []any, ok bool, err error) {
 		return nil, false, nil
 	}
 	row = make([]any, r.stmt.ColumnCount())
-	for i := range row {
-		switch r.stmt.ColumnType(i) {
-		case sqlite3.INTEGER:
-			row[i] = r.stmt.ColumnInt64(i)
-		case sqlite3.FLOAT:
-			row[i] = r.stmt.ColumnFloat(i)
-		case sqlite3.TEXT:
-			row[i] = r.stmt.ColumnText(i)
-		case sqlite3.BLOB:
-			row[i] = r.stmt.ColumnBlob(i, []byte{})
-		}
+	if err := r.stmt.Columns(row...); err != nil {
+		return nil, false, r.explain(err)
 	}
 	return row, true, nil
 }
@@ -137,12 +129,10 @@ func (r *Rows) panicked(p any) error {
 
 // Close gives everything back.
 func (r *Rows) Close() {
-	quietly(func() {
-		if r.stmt != nil {
-			r.stmt.Close() // says again what Next has said
-		}
-	})
-	r.session.close()
+	quietly(func() { r.stmt.Close() }) // says again what Next has said
+	for walk := range r.session.open { // those that the statement left in the middle
+		walk.close()
+	}
 	quietly(func() {
 		if r.conn != nil {
 			r.conn.SetInterrupt(context.Background())
@@ -162,10 +152,10 @@ type session struct {
 	ctx     context.Context
 	view    *fsm.View
 	archive Archive
-	secrets bool                // they are shown
-	visited int64               // rows that were looked at
-	open    map[source]struct{} // walks under way
-	broken  error               // what is wrong with the state, if a row does not decode
+	secrets bool                 // they are shown
+	visited int64                // rows that were looked at
+	open    map[*source]struct{} // walks under way
+	broken  error                // what is wrong with the state, if a row does not decode
 
 	job fsm.Job // the last one that an item asked for
 }
@@ -196,14 +186,6 @@ func (s *session) jobOf(id string) fsm.Job {
 		s.job, _ = s.view.Job(id)
 	}
 	return s.job
-}
-
-// close ends the walks that a statement left in the middle.
-func (s *session) close() {
-	for w := range s.open {
-		w.close()
-	}
-	s.open = nil
 }
 
 const (
@@ -239,29 +221,17 @@ func (d *Desk) Enter(ctx context.Context) (leave func(), err error) {
 func (t *Table) Rows(ctx context.Context, v *fsm.View, archive Archive, secrets bool, take func(row []any) error) (err error) {
 	s := &session{ctx: ctx, view: v, archive: archive, secrets: secrets}
 	row := make([]any, len(t.Columns))
-	var rows source
-	if err := s.sound(func() { rows = t.open(s, 0, "") }); err != nil {
-		return err
-	}
-	defer rows.close()
-	for {
-		more := false
-		err := s.sound(func() {
-			if more = rows.next(); !more {
-				return
-			}
+	broken := s.sound(func() {
+		rows := t.open(s, 0, "")
+		defer rows.close()
+		for err == nil && rows.next() {
 			for i := range row {
 				row[i] = rows.value(i)
 			}
-		})
-		if err != nil || !more {
-			return err
+			if err = ctx.Err(); err == nil {
+				err = take(row)
+			}
 		}
-		if s.visited%alive == 0 && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err := take(row); err != nil {
-			return err
-		}
-	}
+	})
+	return cmp.Or(broken, err)
 }

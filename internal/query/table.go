@@ -39,15 +39,15 @@ type Table struct {
 
 	size    int64 // rows that a walk is assumed to meet, for the planner
 	tallied int   // column, -1: none; see spec
-	open    func(s *session, path int, at string) source
+	open    func(s *session, path int, at string) *source
 }
 
 // source walks rows of a table.
-type source interface {
-	next() bool
-	value(column int) any // string, int64 or nil, of the row that next came to
-	id() int64            // tells the row apart, in whatever walk it comes
-	close()
+type source struct {
+	next  func() bool
+	value func(column int) any // string, int64 or nil, of the row that next came to
+	id    func() int64         // tells the row of a tallied table apart, in whatever walk it comes
+	close func()
 }
 
 // field is a column and where its value comes from. Only what a statement asks
@@ -89,19 +89,24 @@ func (d spec[R]) table() *Table {
 	for _, p := range d.paths {
 		t.Lookup = append(t.Lookup, p.on)
 	}
-	t.open = func(s *session, path int, at string) source {
+	t.open = func(s *session, path int, at string) *source {
 		if path == tallyPath {
-			return newTally(s, d.tally(s.view))
+			return tally(s, d.tally(s.view))
 		}
-		w := &walk[R]{s: s, fields: d.fields, rowid: d.rowid}
-		w.pull, w.stop = iter.Pull(func(yield func(struct{}) bool) { // of one type: iter.Pull is large
-			for w.now = range d.rows(s, path, at) {
-				if !yield(struct{}{}) {
+		var now R
+		pull, stop := iter.Pull(func(yield func(struct{}) bool) { // of one type: iter.Pull is large
+			for now = range d.rows(s, path, at) {
+				if s.visited++; !yield(struct{}{}) {
 					return
 				}
 			}
 		})
-		return w
+		return &source{
+			next:  func() bool { _, ok := pull(); return ok },
+			value: func(column int) any { return d.fields[column].of(s, now) },
+			id:    func() int64 { return d.rowid(now) },
+			close: stop,
+		}
 	}
 	t.tallied = slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == d.tallied })
 	return t
@@ -121,34 +126,6 @@ func (d spec[R]) rows(s *session, path int, at string) iter.Seq[R] {
 	}
 	return d.all(s.view)
 }
-
-// walk is the source over a table's own rows.
-type walk[R any] struct {
-	s      *session
-	fields []field[R]
-	pull   func() (struct{}, bool)
-	stop   func()
-	rowid  func(R) int64
-	now    R
-}
-
-func (w *walk[R]) next() (ok bool) {
-	if _, ok = w.pull(); ok {
-		w.s.visited++
-	}
-	return ok
-}
-
-func (w *walk[R]) value(column int) any { return w.fields[column].of(w.s, w.now) }
-
-func (w *walk[R]) id() int64 {
-	if w.rowid == nil {
-		return 0
-	}
-	return w.rowid(w.now)
-}
-
-func (w *walk[R]) close() { w.stop() }
 
 func text[R any](name, about string, of func(R) string) field[R] {
 	return field[R]{name, Text, about, func(_ *session, r R) any { return of(r) }}
@@ -217,12 +194,9 @@ func define(c *sqlite3.Conn, s *session, t *Table) error {
 		return &module{s, t}, c.VTabConfig(sqlite3.VTAB_INNOCUOUS)
 	}
 	if err := sqlite3.CreateModule(c, t.Name, connect, connect); err != nil {
-		return fmt.Errorf("query: table %s: %w", t.Name, err)
+		return err
 	}
-	if err := c.Exec("CREATE VIRTUAL TABLE " + t.Name + " USING " + t.Name); err != nil {
-		return fmt.Errorf("query: table %s: %w", t.Name, err)
-	}
-	return nil
+	return c.Exec("CREATE VIRTUAL TABLE " + t.Name + " USING " + t.Name)
 }
 
 // declaration has no rowid, mostly: where the planner looks up several values it
@@ -277,7 +251,7 @@ func (m *module) Open() (sqlite3.VTabCursor, error) { return &cursor{m: m}, nil 
 // cursor walks a table once or, in a join, again and again.
 type cursor struct {
 	m     *module
-	rows  source
+	rows  *source
 	ended bool
 }
 
@@ -322,7 +296,12 @@ func (c *cursor) Column(ctx sqlite3.Context, n int) error {
 }
 
 // RowID is asked for of tallied tables alone: the others have none.
-func (c *cursor) RowID() (int64, error) { return c.rows.id(), nil }
+func (c *cursor) RowID() (int64, error) {
+	if c.m.t.tallied < 0 {
+		return 0, nil
+	}
+	return c.rows.id(), nil
+}
 
 func (c *cursor) Close() error {
 	if c.rows != nil {

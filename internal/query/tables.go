@@ -41,6 +41,13 @@ func one[R any](r R, ok bool) iter.Seq[R] {
 	}
 }
 
+// each is a walk over what f makes of another's rows.
+func each[From, R any](all iter.Seq[From], f func(From) R) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		all(func(from From) bool { return yield(f(from)) })
+	}
+}
+
 var users = spec[fsm.User]{
 	name: "users", about: "Who uses the app, and what they may.", key: "id", size: some,
 	fields: []field[fsm.User]{
@@ -143,56 +150,26 @@ var jobs = spec[*jobRow]{
 		wide(number("settings_version", "The settings that it was created under.", func(j fsm.Job) uint64 { return j.Settings })),
 		number("log_index", "The entry of the log that created it.", func(j *jobRow) uint64 { return j.Index }),
 	},
-	all: func(v *fsm.View) iter.Seq[*jobRow] { return lines(v.JobLines()) },
+	all: func(v *fsm.View) iter.Seq[*jobRow] {
+		return each(v.JobLines(), func(l fsm.JobLine) *jobRow { return &jobRow{JobLine: l} })
+	},
 	paths: []path[*jobRow]{
-		{"job_id", func(v *fsm.View, id string) iter.Seq[*jobRow] { return whole(one(v.Job(id))) }},
-		{"user_id", func(v *fsm.View, user string) iter.Seq[*jobRow] { return whole(v.Jobs(user, fsm.Mark{})) }},
+		{"job_id", func(v *fsm.View, id string) iter.Seq[*jobRow] { return each(one(v.Job(id)), whole) }},
+		{"user_id", func(v *fsm.View, user string) iter.Seq[*jobRow] { return each(v.Jobs(user, fsm.Mark{}), whole) }},
 	},
 	tallied: "status",
 	rowid:   func(j *jobRow) int64 { return int64(j.Index<<24 | uint64(j.Ordinal)) }, // of no entry as many commands
 	tally: func(v *fsm.View) iter.Seq[string] {
-		return func(yield func(string) bool) {
-			for s := range v.JobStatuses() {
-				if !yield(string(s)) {
-					return
-				}
-			}
-		}
+		return each(v.JobStatuses(), func(s fsm.Status) string { return string(s) })
 	},
 }
 
-func lines(all iter.Seq[fsm.JobLine]) iter.Seq[*jobRow] {
-	return func(yield func(*jobRow) bool) {
-		for l := range all {
-			if !yield(&jobRow{JobLine: l}) {
-				return
-			}
-		}
-	}
-}
-
-func whole(all iter.Seq[fsm.Job]) iter.Seq[*jobRow] {
-	return func(yield func(*jobRow) bool) {
-		for j := range all {
-			if !yield(&jobRow{j.Line(), &j}) {
-				return
-			}
-		}
-	}
-}
+func whole(j fsm.Job) *jobRow { return &jobRow{j.Line(), &j} }
 
 // itemRow is an item and the job it is of.
 type itemRow struct {
 	job string
 	fsm.Item
-}
-
-// input is the key of the item's picture, which its job gives unless it was imported under another.
-func (r itemRow) input(s *session) any {
-	if r.Input != "" {
-		return r.Input
-	}
-	return s.jobOf(r.job).InputKey(r.Idx)
 }
 
 var items = spec[itemRow]{
@@ -201,7 +178,9 @@ var items = spec[itemRow]{
 		text("job_id", "", func(r itemRow) string { return r.job }),
 		number("idx", "", func(r itemRow) int { return r.Idx }),
 		text("status", "pending, running, done, failed, canceled.", func(r itemRow) string { return string(r.Status) }),
-		{"input_key", Text, "", func(s *session, r itemRow) any { return r.input(s) }},
+		{"input_key", Text, "", func(s *session, r itemRow) any { // its job gives it, unless it was imported under another
+			return cmp.Or(r.Input, s.jobOf(r.job).InputKey(r.Idx))
+		}},
 		maybe("output_key", "NULL until it is done.", func(r itemRow) string { return r.Output }),
 		maybe("error", "", func(r itemRow) string { return r.Error.String() }),
 		maybe("preview_key", "", func(r itemRow) string { return r.Preview }),
@@ -221,21 +200,11 @@ var items = spec[itemRow]{
 	},
 	all: func(v *fsm.View) iter.Seq[itemRow] {
 		return func(yield func(itemRow) bool) {
-			for job, it := range v.AllItems() {
-				if !yield(itemRow{job, it}) {
-					return
-				}
-			}
+			v.AllItems()(func(job string, it fsm.Item) bool { return yield(itemRow{job, it}) })
 		}
 	},
 	paths: []path[itemRow]{{"job_id", func(v *fsm.View, job string) iter.Seq[itemRow] {
-		return func(yield func(itemRow) bool) {
-			for _, it := range v.Items(job) {
-				if !yield(itemRow{job, it}) {
-					return
-				}
-			}
-		}
+		return each(slices.Values(v.Items(job)), func(it fsm.Item) itemRow { return itemRow{job, it} })
 	}}},
 }
 
@@ -293,13 +262,7 @@ var presets = spec[fsm.Preset]{
 	},
 	all: func(v *fsm.View) iter.Seq[fsm.Preset] {
 		all := v.Settings().Presets
-		return func(yield func(fsm.Preset) bool) {
-			for _, id := range slices.Sorted(maps.Keys(all)) {
-				if !yield(all[id]) {
-					return
-				}
-			}
-		}
+		return each(slices.Values(slices.Sorted(maps.Keys(all))), func(id string) fsm.Preset { return all[id] })
 	},
 }
 
@@ -444,7 +407,7 @@ var objects = spec[fsm.Object]{
 	all: func(v *fsm.View) iter.Seq[fsm.Object] { return v.ObjectsIn("") },
 	paths: []path[fsm.Object]{
 		{"key", func(v *fsm.View, key string) iter.Seq[fsm.Object] { return one(v.Object(v.Bucket(), key)) }},
-		{"bucket", func(v *fsm.View, bucket string) iter.Seq[fsm.Object] { return v.ObjectsIn(bucket) }},
+		{"bucket", (*fsm.View).ObjectsIn},
 	},
 }
 
@@ -467,13 +430,7 @@ var plans = spec[planRow]{
 	},
 	all: func(v *fsm.View) iter.Seq[planRow] {
 		all := v.Settings().Plans
-		return func(yield func(planRow) bool) {
-			for _, name := range slices.Sorted(maps.Keys(all)) {
-				if !yield(planRow{name, all[name]}) {
-					return
-				}
-			}
-		}
+		return each(slices.Values(slices.Sorted(maps.Keys(all))), func(name string) planRow { return planRow{name, all[name]} })
 	},
 }
 
@@ -603,16 +560,11 @@ func inArchive[R any](rows func(fsm.ArchivedJob) []R) func(s *session, on, at st
 	}
 }
 
-// lift makes a column of rows of which another table's are a part.
-func lift[R, P any](f field[P], part func(R) P) field[R] {
-	return field[R]{f.name, f.kind, f.about, func(s *session, r R) any { return f.of(s, part(r)) }}
-}
-
-// lifted are columns of another table, but for those named.
+// lifted are the columns of another table, whose rows are a part of these, but for those named.
 func lifted[R, P any](fields []field[P], part func(R) P, but ...string) (out []field[R]) {
 	for _, f := range fields {
 		if !slices.Contains(but, f.name) {
-			out = append(out, lift(f, part))
+			out = append(out, field[R]{f.name, f.kind, f.about, func(s *session, r R) any { return f.of(s, part(r)) }})
 		}
 	}
 	return out
@@ -653,12 +605,7 @@ type (
 var archivedItems = spec[pastItem]{
 	name: "archived_items", about: "Their pictures, with the columns of job_items_log but for place, lease_id and ready_at.", key: "job_id,idx", size: 10 * many,
 	fields: append(lifted(items.fields, func(r pastItem) itemRow { return r.itemRow }, "input_key", "place", "lease_id", "ready_at"),
-		text("input_key", "", func(r pastItem) string {
-			if r.Input != "" {
-				return r.Input
-			}
-			return r.of.Job.InputKey(r.Idx)
-		}),
+		text("input_key", "", func(r pastItem) string { return cmp.Or(r.Input, r.of.Job.InputKey(r.Idx)) }),
 		number("segment", "", func(r pastItem) uint64 { return r.of.Segment.Number }),
 	),
 	archived: inArchive(func(j fsm.ArchivedJob) (out []pastItem) {
