@@ -240,6 +240,16 @@ func (o *Operator) Workers(ctx context.Context) ([]KnownWorker, error) {
 	return out.Workers, err
 }
 
+// WorkersPage returns up to 50 of [Operator.Workers]; a node of an older version returns all. The first cursor is "", and so is the last next.
+func (o *Operator) WorkersPage(ctx context.Context, cursor string) (workers []KnownWorker, next string, err error) {
+	var page struct {
+		WorkerList
+		Next string `json:"next_cursor"`
+	}
+	err = o.list(ctx, "/admin/workers", url.Values{"limit": {"50"}}, cursor, &page)
+	return page.Workers, page.Next, err
+}
+
 // SetWorker puts a worker into a state; why is for people, and may be empty.
 func (o *Operator) SetWorker(ctx context.Context, id string, state WorkerState, why string) (worker KnownWorker, err error) {
 	verb, ok := verbs[state]

@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -42,12 +40,11 @@ type accessList struct{ viewFlags }
 type accessWhoAmI struct{ viewFlags }
 
 type accessCreate struct {
-	operatorFlags
+	viewFlags
 	Name    string        `required:"" help:"What it is for, as in grafana or night-shift; the audit log calls it so."`
 	Scope   string        `metavar:"read|operate|admin" xor:"kind" help:"What an operator may do with it: look; run queue, jobs, workers and users; everything."`
 	Worker  bool          `xor:"kind" help:"It is for workers: it opens the queue and nothing else."`
 	Expires time.Duration `metavar:"DURATION" help:"It opens nothing after that time, as in 720h (never)."`
-	JSON    bool          `name:"json" help:"Print JSON."`
 }
 
 // Help says where the token goes.
@@ -64,17 +61,13 @@ type accessRevoke struct {
 	Name string `arg:"" complete:"access" help:"The token's name, as in the list."`
 }
 
-// knownTokens is what to do about a token that is none.
-var knownTokens = hints{codeNotFound: "`stoker access` lists the names"}
-
 // Run lists.
-func (c *accessList) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Tokens, show.AccessTokens)
-}
+func (c *accessList) Run(s *session) error { return view(s, s.Tokens, show.AccessTokens) }
 
 // Run says who asks.
-func (c *accessWhoAmI) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).WhoAmI, func(_ io.Writer, me client.Caller, _ time.Time) {
+func (c *accessWhoAmI) Run(s *session) error {
+	me, err := s.WhoAmI(s.soon())
+	return s.answer(me, err, func() {
 		until := "for good"
 		if end := me.Token.ExpiresAt; end != nil {
 			until = "until " + end.UTC().Format(time.DateTime)
@@ -84,7 +77,7 @@ func (c *accessWhoAmI) Run(s *shell) error {
 }
 
 // Run makes a token. Only the token itself goes to the standard output.
-func (c *accessCreate) Run(s *shell) error {
+func (c *accessCreate) Run(s *session) error {
 	if !c.Worker && !slices.Contains([]string{"read", "operate", "admin"}, c.Scope) {
 		return errors.New("what may it do? Give --scope read, operate or admin for an operator, or --worker")
 	}
@@ -95,27 +88,20 @@ func (c *accessCreate) Run(s *shell) error {
 	if c.Worker {
 		t.Kind = client.WorkerToken
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		text, made, err := o.CreateToken(ctx, t)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(struct {
-				Token string `json:"token"`
-				client.AccessToken
-			}{text, made})
-		}
+	text, made, err := s.CreateToken(s.soon(), t)
+	return s.answer(struct {
+		Token string `json:"token"`
+		client.AccessToken
+	}{text, made}, err, func() {
 		s.printf("%s\n", text)
 		s.notef("This is the only copy. `stoker access revoke %q` ends it.\n", made.Name)
-		return nil
 	})
 }
 
 // Run revokes.
-func (c *accessRevoke) Run(s *shell) error {
-	return c.do(s, knownTokens, func(ctx context.Context, o *client.Operator) error { return o.RevokeToken(ctx, c.Name) },
-		"%q is revoked: it opens nothing any more.", c.Name)
+func (c *accessRevoke) Run(s *session) error {
+	err := advise(s.RevokeToken(s.soon(), c.Name), hints{codeNotFound: "`stoker access` lists the names"})
+	return s.done(err, "%q is revoked: it opens nothing any more.", c.Name)
 }
 
 // keyCommand is `stoker key`.
@@ -138,13 +124,12 @@ func (*keyCommand) Help() string {
 type keyList struct{ viewFlags }
 
 type keyCreate struct {
-	operatorFlags
+	viewFlags
 	Name    string        `required:"" help:"What it is for, as in archive or site; the audit log calls it so."`
 	Read    bool          `help:"It may get, head and list objects."`
 	Write   bool          `help:"It may put and delete objects."`
 	Prefix  string        `metavar:"PREFIX" help:"Only objects whose keys begin with it, as in site/ (all)."`
 	Expires time.Duration `metavar:"DURATION" help:"It opens nothing after that time, as in 720h (never)."`
-	JSON    bool          `name:"json" help:"Print JSON."`
 }
 
 // Help says where the key goes.
@@ -162,29 +147,16 @@ type keyRevoke struct {
 }
 
 // Run lists.
-func (c *keyList) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		keys, at, err := o.Keys(ctx)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(struct {
-				Store client.ObjectStore `json:"store"`
-				Keys  []client.AccessKey `json:"keys"`
-			}{at, keys})
-		case len(keys) == 0:
-			s.printf("No access keys. `stoker key create --name NAME --read` makes one.\n")
-			return nil
-		}
-		show.AccessKeys(s.out, keys, s.now())
-		s.printf("For bucket %s at %s, region %s, path style.\n", at.Bucket, at.Endpoint, at.Region)
-		return nil
-	})
+func (c *keyList) Run(s *session) error {
+	keys, at, err := s.Keys(s.soon())
+	return s.answer(struct {
+		Store client.ObjectStore `json:"store"`
+		Keys  []client.AccessKey `json:"keys"`
+	}{at, keys}, err, func() { show.AccessKeys(s.out, keys, at, s.now()) })
 }
 
 // Run makes a key.
-func (c *keyCreate) Run(s *shell) error {
+func (c *keyCreate) Run(s *session) error {
 	k := client.NewKey{Name: c.Name, Prefix: c.Prefix, Life: c.Expires}
 	switch {
 	case c.Read && c.Write:
@@ -199,28 +171,21 @@ func (c *keyCreate) Run(s *shell) error {
 	if c.Expires < 0 || c.Expires%time.Second != 0 {
 		return errors.New("--expires takes whole seconds from now, as in 720h")
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		secret, made, at, err := o.CreateKey(ctx, k)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(struct {
-				client.AccessKey
-				SecretKey string             `json:"secret_key"`
-				Store     client.ObjectStore `json:"store"`
-			}{made, secret, at})
-		}
+	secret, made, at, err := s.CreateKey(s.soon(), k)
+	return s.answer(struct {
+		client.AccessKey
+		SecretKey string             `json:"secret_key"`
+		Store     client.ObjectStore `json:"store"`
+	}{made, secret, at}, err, func() {
 		show.AccessKeySettings(s.out, made, secret, at)
 		s.notef("This is the only copy of the secret. `stoker key revoke %q` ends it.\n", made.Name)
-		return nil
 	})
 }
 
 // Run revokes.
-func (c *keyRevoke) Run(s *shell) error {
-	return c.do(s, hints{codeNotFound: "`stoker key` lists them"}, func(ctx context.Context, o *client.Operator) error { return o.RevokeKey(ctx, c.Name) },
-		"%q is revoked: it opens nothing any more.", c.Name)
+func (c *keyRevoke) Run(s *session) error {
+	err := advise(s.RevokeKey(s.soon(), c.Name), hints{codeNotFound: "`stoker key` lists them"})
+	return s.done(err, "%q is revoked: it opens nothing any more.", c.Name)
 }
 
 type accessRegain struct {
@@ -245,35 +210,24 @@ func (c *accessRegain) Run(s *shell) error {
 	if err != nil {
 		return err
 	}
+	ca, err := os.ReadFile(conf.CA)
+	if err != nil {
+		return err
+	}
 	f, err := os.OpenFile(c.Out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("%w: name another file with --out", err)
 	}
 	token := "adm_" + strings.ToLower(rand.Text())
-	sum := sha256.Sum256([]byte(token))
 	ctx, cancel := context.WithTimeout(s.ctx, adminPatience)
 	defer cancel()
-	if err := s.hooks.Regain(ctx, conf, c.Name, hex.EncodeToString(sum[:])); err != nil {
+	if err := s.hooks.Regain(ctx, conf, c.Name, fmt.Sprintf("%x", sha256.Sum256([]byte(token)))); err != nil {
 		return errors.Join(err, f.Close(), os.Remove(c.Out))
-	}
-	ca, err := os.ReadFile(conf.CA)
-	if err != nil {
-		return errors.Join(err, f.Close())
-	}
-	scheme := "http://"
-	if conf.TLSCert != "" || len(conf.TLSACMEDomains) > 0 {
-		scheme = "https://"
 	}
 	var endpoints []string
 	for _, m := range conf.Members {
-		endpoints = append(endpoints, scheme+m.HTTP)
+		endpoints = append(endpoints, conf.Scheme()+"://"+m.HTTP)
 	}
-	if _, err := f.Write(setup.OperatorFile(endpoints, token, "", ca)); err != nil {
-		return errors.Join(err, f.Close())
-	}
-	if err := f.Close(); err != nil {
-		return err
-	}
-	show.Say(s.out, "%s opens the cluster. `stoker access` lists the other tokens; revoke the one that was lost.", c.Out)
-	return nil
+	_, err = f.Write(setup.OperatorFile(endpoints, token, "", ca))
+	return s.done(errors.Join(err, f.Close()), "%s opens the cluster. `stoker access` lists the other tokens; revoke the one that was lost.", c.Out)
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -47,20 +46,15 @@ type auditExport struct {
 	JSON string `name:"json" xor:"form" required:"" metavar:"FILE" help:"As JSON, a row a line; - is the standard output."`
 }
 
-// exportPatience bounds an export, fifty rows a request.
-const exportPatience = 10 * time.Minute
-
 // followEvery is how often news are asked for.
 const followEvery = 2 * time.Second
 
 // query is the choice as the cluster takes it.
-func (c auditChoice) query(now time.Time) (client.AuditQuery, error) {
-	q := client.AuditQuery{Who: c.Who}
-	if c.Since == "" {
-		return q, nil
+func (c auditChoice) query(now time.Time) (q client.AuditQuery, err error) {
+	q.Who = c.Who
+	if c.Since != "" {
+		q.Since, err = sinceOf(c.Since, now)
 	}
-	at, err := sinceOf(c.Since, now)
-	q.Since = at
 	return q, err
 }
 
@@ -82,7 +76,7 @@ func sinceOf(text string, now time.Time) (time.Time, error) {
 }
 
 // Run shows the newest rows, or follows.
-func (c *auditShow) Run(s *shell) error {
+func (c *auditShow) Run(s *session) error {
 	q, err := c.query(s.now())
 	if err != nil {
 		return err
@@ -90,99 +84,68 @@ func (c *auditShow) Run(s *shell) error {
 	if c.Follow {
 		return c.follow(s, q)
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		page, err := o.Audit(ctx, q)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(page)
-		}
-		show.Audit(s.out, page)
-		return nil
-	})
+	s.json = c.JSON
+	page, err := s.Audit(s.soon(), q)
+	return s.answer(page, err, func() { show.Audit(s.out, page) })
 }
 
 // follow shows the newest rows, and then each that comes.
-func (c *auditShow) follow(s *shell, q client.AuditQuery) error {
-	cluster, err := c.dial()
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	o := cluster.Operator()
-	page, err := o.Audit(s.ctx, q)
-	if err != nil {
-		return advise(err, nil)
-	}
+func (c *auditShow) follow(s *session, q client.AuditQuery) error {
+	page, err := s.Audit(s.ctx, q)
 	slices.Reverse(page.Rows)
 	page.Next, q.After = "", "0"
-	for {
+	for err == nil {
 		for _, r := range page.Rows {
 			show.Line(s.out, r)
 			q.After = r.ID
 		}
-		if page.Next == "" {
-			select {
-			case <-s.ctx.Done():
-				return nil
-			case <-time.After(followEvery):
-			}
+		if page.Next == "" && pause(s.ctx, followEvery) != nil {
+			break
 		}
-		if page, err = o.Audit(s.ctx, q); err != nil {
-			if s.ctx.Err() != nil {
-				return nil
-			}
-			return advise(err, nil)
-		}
+		page, err = s.Audit(s.ctx, q)
 	}
+	if s.ctx.Err() != nil {
+		return nil // Ctrl-C is how it ends
+	}
+	return err
 }
 
+// exportPatience bounds an export, fifty rows a request.
+const exportPatience = 10 * time.Minute
+
 // Run writes the rows.
-func (c *auditExport) Run(s *shell) (err error) {
+func (c *auditExport) Run(s *session) error {
 	q, err := c.query(s.now())
 	if err != nil {
 		return err
 	}
 	path := c.CSV + c.JSON
-	to := s.out
-	if path != "-" {
-		file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-		if err != nil {
-			return fmt.Errorf("%w: name another file", err)
-		}
-		defer func() { err = errors.Join(err, file.Close()) }()
-		to = file
+	if path == "-" {
+		return c.write(s, q, s.out)
 	}
-	return c.askFor(s, exportPatience, func(ctx context.Context, o *client.Operator) error {
-		n, err := c.write(ctx, o, q, to)
-		if err != nil {
-			return advise(err, nil)
-		}
-		s.notef("%s written.\n", show.Count(n, "row"))
-		return nil
-	})
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fmt.Errorf("%w: name another file", err)
+	}
+	return errors.Join(c.write(s, q, file), file.Close())
 }
 
-func (c *auditExport) write(ctx context.Context, o *client.Operator, q client.AuditQuery, to io.Writer) (n int, err error) {
-	w := show.JSON(to)
-	if c.CSV != "" {
-		if w, err = show.CSV(to); err != nil {
-			return 0, err
-		}
-	}
+func (c *auditExport) write(s *session, q client.AuditQuery, to io.Writer) error {
+	ctx, n := s.within(exportPatience), 0
 	for q.After = "0"; q.After != ""; {
-		page, err := o.Audit(ctx, q)
+		page, err := s.Audit(ctx, q)
+		switch {
+		case err != nil:
+		case c.CSV != "":
+			err = show.AuditCSV(to, page.Rows, q.After == "0")
+		default:
+			err = printLines(to, page.Rows)
+		}
 		if err != nil {
-			return n, err
+			return err
 		}
-		for _, r := range page.Rows {
-			if err := w.Write(r); err != nil {
-				return n, err
-			}
-			n++
-		}
-		q.After = page.Next
+		n, q.After = n+len(page.Rows), page.Next
 	}
-	return n, w.Close()
+	s.notef("%s written.\n", show.Count(n, "row"))
+	return nil
 }

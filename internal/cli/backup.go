@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,30 +10,21 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/config"
 	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // Archives are what the inner rooms do with backups, for commands that need no running cluster.
 type Archives struct {
 	// Save puts what comes into a folder or s3://bucket/prefix under a name, if it is a whole backup; else nothing is left.
-	Save func(ctx context.Context, to Place, name string, from io.Reader) (show.BackupArchive, error)
+	Save func(ctx context.Context, to, name, s3Endpoint, s3Region string, from io.Reader) (show.BackupArchive, error)
 	// Verify reads a backup to its end, restores its state beside everything else, and looks at every row of it.
-	Verify func(file io.Reader) (show.BackupArchive, error)
+	Verify func(path string) (show.BackupArchive, error)
 	// Restore makes data folders out of a backup.
-	Restore func(file io.Reader, o RestoreOrder) (Reborn, error)
-	// Survive opens the data folder of the one node that is left.
-	Survive func(data string) (Survivor, error)
-}
-
-// Place is where a backup goes.
-type Place struct {
-	To           string // folder or s3://bucket/prefix
-	S3Endpoint   string
-	S3Region     string
-	S3Access, S3 string // the two keys
+	Restore func(path string, o RestoreOrder) (Reborn, error)
+	// Recover makes the one node that is left a cluster of its own. It changes nothing until confirm has returned nil.
+	Recover func(c config.Config, confirm func(Left) error) (epoch uint64, err error)
 }
 
 // backupCommand is `stoker backup`.
@@ -52,12 +44,11 @@ func (*backupCommand) Help() string {
 }
 
 type backupCreate struct {
-	operatorFlags
+	viewFlags
 	Out   string  `metavar:"FILE|DIR" xor:"where" required:"" help:"File to write; in a folder it gets a name by its time."`
 	To    string  `metavar:"s3://BUCKET/PREFIX" xor:"where" required:"" help:"Bucket to upload to."`
 	Blobs string  `default:"include" enum:"include,reference" help:"Put the pictures in (include), or only their names and hashes (reference)."`
 	Node  string  `metavar:"ID" help:"Take it from this node; any has the whole of it."`
-	JSON  bool    `name:"json" help:"Print JSON."`
 	S3    s3Flags `embed:"" prefix:"s3-"`
 }
 
@@ -68,61 +59,43 @@ type s3Flags struct {
 }
 
 // place says where the backup goes and what it is called there.
-func (c *backupCreate) place(now time.Time) (Place, string) {
-	name := "stoker-" + now.UTC().Format("20060102T150405Z") + ".tar"
-	if c.To != "" {
-		return Place{
-			To: c.To, S3Endpoint: c.S3.Endpoint, S3Region: c.S3.Region,
-			S3Access: os.Getenv("STOKER_BACKUP_S3_ACCESS_KEY"), S3: os.Getenv("STOKER_BACKUP_S3_SECRET_KEY"),
-		}, name
+func (c *backupCreate) place(now time.Time) (to, name string) {
+	info, err := os.Stat(c.Out)
+	if c.To != "" || err == nil && info.IsDir() || strings.HasSuffix(c.Out, string(filepath.Separator)) {
+		return cmp.Or(c.To, c.Out), "stoker-" + now.UTC().Format("20060102T150405Z") + ".tar"
 	}
-	if info, err := os.Stat(c.Out); err == nil && info.IsDir() || strings.HasSuffix(c.Out, string(filepath.Separator)) {
-		return Place{To: c.Out}, name
-	}
-	return Place{To: filepath.Dir(c.Out)}, filepath.Base(c.Out)
+	return filepath.Dir(c.Out), filepath.Base(c.Out)
 }
 
 // Run streams it, checks it while it comes, and says what it holds.
-func (c *backupCreate) Run(s *shell) error {
+func (c *backupCreate) Run(s *session) error {
 	if c.To != "" && !strings.HasPrefix(c.To, "s3://") {
 		return fmt.Errorf("--to %s: write s3://bucket/prefix; --out is for files and folders", c.To)
 	}
-	cluster, err := c.dial()
+	stream, err := s.Backup(s.ctx, client.BackupRequest{Blobs: c.Blobs, Node: c.Node})
 	if err != nil {
 		return err
-	}
-	defer cluster.Close()
-	stream, err := cluster.Operator().Backup(s.ctx, client.BackupRequest{Blobs: c.Blobs, Node: c.Node})
-	if err != nil {
-		return advise(err, nil)
 	}
 	defer stream.Close()
-	f, ok := s.err.(*os.File)
-	watched, stop := show.Watch(s.err, ok && term.IsTerminal(int(f.Fd())), stream, stream.Bytes)
+	progress := show.NewProgress(s.err, show.Terminal(s.err))
+	progress.Begin("backup", stream.Bytes, true)
 	to, name := c.place(s.now())
-	made, err := s.hooks.Archives.Save(s.ctx, to, name, watched)
-	stop()
-	if err != nil {
-		return err
+	made, err := s.hooks.Archives.Save(s.ctx, to, name, c.S3.Endpoint, c.S3.Region, io.TeeReader(stream, progress))
+	progress.Close()
+	if made.File = to + "/" + name; c.To == "" {
+		made.File = filepath.Join(to, name)
 	}
-	if made.File = to.To + "/" + name; c.To == "" {
-		made.File = filepath.Join(to.To, name)
-	}
-	if c.JSON {
-		return s.printJSON(made)
-	}
-	s.printf("%s: %s\n", made.File, show.Size(made.Bytes))
-	show.Backup(s.out, made)
-	show.Say(s.out, "It holds no key: keep a copy of a node's seal.key elsewhere, without it no restore opens the secrets.")
-	return nil
+	return s.answer(made, err, func() {
+		s.printf("%s: %s\n", made.File, show.Size(made.Bytes))
+		show.Backup(s.out, made)
+		show.Say(s.out, "It holds no key: keep a copy of a node's seal.key elsewhere, without it no restore opens the secrets.")
+	})
 }
 
 type backupList struct{ viewFlags }
 
 // Run prints the table.
-func (c *backupList) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Backups, show.Backups)
-}
+func (c *backupList) Run(s *session) error { return view(s, s.Backups, show.Backups) }
 
 type backupVerify struct {
 	File string `arg:"" type:"existingfile" help:"The backup."`
@@ -136,14 +109,9 @@ func (*backupVerify) Help() string {
 
 // Run says what is in it, or what is wrong with it.
 func (c *backupVerify) Run(s *shell) error {
-	f, err := os.Open(c.File)
+	a, err := s.hooks.Archives.Verify(c.File)
 	if err != nil {
 		return err
-	}
-	defer f.Close()
-	a, err := s.hooks.Archives.Verify(f)
-	if err != nil {
-		return fmt.Errorf("%s is not good: %w", c.File, err)
 	}
 	a.File = c.File
 	if c.JSON {

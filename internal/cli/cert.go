@@ -1,19 +1,15 @@
 package cli
 
 import (
-	"bytes"
-	"context"
-	"crypto/ecdsa"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
+	"strings"
 	"time"
 
-	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/config"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/setup"
 	"github.com/akfldk1028/stoker/internal/show"
 )
 
@@ -84,74 +80,60 @@ func (*certSign) Help() string {
 var knownMembers = hints{codeNotFound: "`stoker members` lists the nodes"}
 
 // Run shows.
-func (c *certStatus) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Certificates, show.Certificates)
-}
+func (c *certStatus) Run(s *session) error { return view(s, s.Certificates, show.Certificates) }
 
 // rotateEvery is how often a rotation is looked at.
 const rotateEvery = time.Second
 
 // Run begins it, or goes on watching, until it is done.
-func (c *certRotate) Run(s *shell) error {
-	return c.askFor(s, c.Wait+adminPatience, func(ctx context.Context, o *client.Operator) error {
-		ca, _, err := o.RotateCA(ctx, c.Without)
-		if err != nil {
-			return advise(err, nil)
+func (c *certRotate) Run(s *session) error {
+	ctx := s.within(c.Wait + adminPatience)
+	ca, _, err := s.RotateCA(ctx, c.Without)
+	for end := time.Now().Add(c.Wait); err == nil; err = pause(ctx, rotateEvery) {
+		all, err := s.Certificates(ctx)
+		if err != nil || all.CA == ca && all.Next == "" {
+			return s.done(err, "The CA %s has taken over on every node.\nPut it into operator.toml if you reach nodes by certificates of this CA: stoker cert ca", ca)
 		}
-		for end := time.Now().Add(c.Wait); ; {
-			all, err := o.Certificates(ctx)
-			if err != nil {
-				return advise(err, nil)
-			}
-			if all.CA == ca && all.Next == "" {
-				show.Say(s.out, "The CA %s has taken over on every node.\nPut it into operator.toml if you reach nodes by certificates of this CA: stoker cert ca", ca)
-				return nil
-			}
-			if !time.Now().Before(end) {
-				show.Certificates(s.out, all, s.now())
-				return fmt.Errorf("it has not taken over yet and goes on by itself: `stoker cert` shows how far it is")
-			}
-			select {
-			case <-time.After(rotateEvery):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if !time.Now().Before(end) {
+			show.Certificates(s.out, all, s.now())
+			return errors.New("it has not taken over yet and goes on by itself: `stoker cert` shows how far it is")
 		}
-	})
+	}
+	return err
 }
 
 // Run prints it.
-func (c *certCA) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		all, err := o.Certificates(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		s.printf("%s", all.CAPEM)
-		return nil
-	})
+func (c *certCA) Run(s *session) error {
+	all, err := s.Certificates(s.soon())
+	return s.answer(all, err, func() { s.printf("%s", all.CAPEM) })
 }
 
-// Run writes the node's files.
-func (c *certIssue) Run(s *shell) error {
-	if err := config.CheckID(c.Node); err != nil {
+func (c *certIssue) check() error { return config.CheckID(c.Node) }
+
+// Run writes the node's files. Those that are there are replaced: their node is not running, or it would not need others.
+func (c *certIssue) Run(s *session) error {
+	key, err := pki.NewKey()
+	if err != nil {
 		return err
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		key, request, err := certRequest(c.Node)
-		if err != nil {
-			return err
-		}
-		signed, ca, err := o.IssueCertificate(ctx, c.Node, string(request))
-		if err != nil {
-			return advise(err, knownMembers)
-		}
-		if err := writeCert(c.Out, key, []byte(signed), []byte(ca)); err != nil {
-			return err
-		}
-		show.Say(s.out, "ca.crt, node.crt and node.key of %s are in %s. Copy them into the node's folder, then start it.", c.Node, c.Out)
-		return nil
-	})
+	keyPEM, err := pki.EncodeKey(key)
+	if err != nil {
+		return err
+	}
+	der, err := pki.Request(key, c.Node)
+	if err != nil {
+		return err
+	}
+	request := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})
+	signed, ca, err := s.IssueCertificate(s.soon(), c.Node, string(request))
+	if err != nil {
+		return advise(err, knownMembers)
+	}
+	if strings.TrimSpace(signed) == "" || strings.TrimSpace(ca) == "" {
+		return errors.New("the cluster answered without a certificate")
+	}
+	err = setup.WriteIdentity(c.Out, []byte(ca), []byte(signed), keyPEM)
+	return s.done(err, "ca.crt, node.crt and node.key of %s are in %s. Copy them into the node's folder, then start it.", c.Node, c.Out)
 }
 
 // Run signs.
@@ -161,50 +143,5 @@ func (c *certSign) Run(s *shell) error {
 		return err
 	}
 	until, err := s.hooks.Sign(loaded)
-	if err != nil {
-		return err
-	}
-	show.Say(s.out, "%s has a certificate until %s. Do the same on the other machines, then start the nodes.", loaded.ID, until.UTC().Format(time.DateOnly))
-	return nil
-}
-
-// certRequest makes a key for a node and asks for its certificate, in PEM.
-func certRequest(id string) (key *ecdsa.PrivateKey, request []byte, err error) {
-	if key, err = pki.NewKey(); err != nil {
-		return nil, nil, err
-	}
-	der, err := pki.Request(key, id)
-	if err != nil {
-		return nil, nil, err
-	}
-	return key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), nil
-}
-
-// writeCert puts ca.crt, node.crt and node.key into dir, as `stoker init` names them. Files that are there are replaced: the node that
-// they belong to is not running, or it would not need others.
-func writeCert(dir string, key *ecdsa.PrivateKey, certPEM, caPEM []byte) error {
-	keyPEM, err := pki.EncodeKey(key)
-	if err != nil {
-		return err
-	}
-	if len(bytes.TrimSpace(certPEM)) == 0 || len(bytes.TrimSpace(caPEM)) == 0 {
-		return errors.New("the cluster answered without a certificate")
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	for _, f := range []struct {
-		name string
-		text []byte
-		mode os.FileMode
-	}{{"node.key", keyPEM, 0o600}, {"node.crt", certPEM, 0o644}, {"ca.crt", caPEM, 0o644}} {
-		path := filepath.Join(dir, f.name)
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		if err := os.WriteFile(path, f.text, f.mode); err != nil {
-			return fmt.Errorf("write the certificate: %w", err)
-		}
-	}
-	return nil
+	return s.done(err, "%s has a certificate until %s. Do the same on the other machines, then start the nodes.", loaded.ID, until.UTC().Format(time.DateOnly))
 }

@@ -45,12 +45,10 @@ var offers = map[string]func(context.Context, *client.Operator) ([]string, error
 	},
 	"dead": func(ctx context.Context, o *client.Operator) (jobs []string, err error) {
 		page, err := o.Dead(ctx, "")
-		seen := map[string]bool{}
 		for _, d := range page.Dead {
-			if !seen[d.JobID] {
+			if !slices.Contains(jobs, d.JobID) {
 				jobs = append(jobs, d.JobID)
 			}
-			seen[d.JobID] = true
 		}
 		return jobs, err
 	},
@@ -108,20 +106,16 @@ var offers = map[string]func(context.Context, *client.Operator) ([]string, error
 
 // offer asks the cluster that a line names. Whatever goes wrong, nothing is offered: nobody asked a question who could read an answer.
 func (s *shell) offer(kind string, command any) []string {
-	of, ok := command.(interface {
-		dial() (*client.Client, error)
-	})
+	c, ok := command.(operatorCommand)
 	if !ok {
 		return nil
 	}
-	cluster, err := of.dial()
+	session, err := c.dial(s)
 	if err != nil {
 		return nil
 	}
-	defer cluster.Close()
-	ctx, cancel := context.WithTimeout(s.ctx, completionPatience)
-	defer cancel()
-	some, _ := offers[kind](ctx, cluster.Operator())
+	defer session.close()
+	some, _ := offers[kind](session.within(completionPatience), session.Operator)
 	return some
 }
 

@@ -1,16 +1,12 @@
 package cli
 
 import (
-	"bufio"
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
-	"strings"
-
-	"golang.org/x/term"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/appfile"
@@ -53,7 +49,7 @@ var knownSettings = hints{
 }
 
 // Run shows the diff, asks and deploys.
-func (c *deployCommand) Run(s *shell) error {
+func (c *deployCommand) Run(s *session) error {
 	if c.Force && c.Base != 0 {
 		return errors.New("--base asks for a version and --force for none")
 	}
@@ -61,51 +57,37 @@ func (c *deployCommand) Run(s *shell) error {
 	if err != nil {
 		return err
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		check, err := o.CheckSettings(ctx, want, c.Base)
-		switch {
-		case err != nil:
-			return advise(appfile.Locate(c.File, text, err), knownSettings)
-		case !check.Changes:
-			s.printf("Nothing to deploy: version %d is this.\n", check.Version)
-			return nil
-		}
-		s.printf("%s", appfile.Diff(fmt.Sprintf("version %d", check.Version), c.File, check.Before, check.After, s.colours()))
-		if c.DryRun {
-			s.printf("Nothing was changed: --dry-run.\n")
-			return nil
-		}
-		d := c.deployment(check.Version)
-		if c.Force {
-			d.Base = 0
-		}
-		return c.carryOut(s, o, "Deploy this?", func(ctx context.Context) (client.Deployed, error) {
-			return o.Deploy(ctx, want, d)
-		})
-	})
+	check, err := s.CheckSettings(s.soon(), want, c.Base)
+	switch {
+	case err != nil:
+		return advise(appfile.Locate(c.File, text, err), knownSettings)
+	case !check.Changes:
+		s.printf("Nothing to deploy: version %d is this.\n", check.Version)
+		return nil
+	}
+	s.printf("%s", appfile.Diff(fmt.Sprintf("version %d", check.Version), c.File, check.Before, check.After, s.colours()))
+	d := c.deployment(check.Version)
+	if c.Force {
+		d.Base = 0
+	}
+	return c.carryOut(s, c.DryRun, "Deploy this?", func() (client.Deployed, error) { return s.Deploy(s.soon(), want, d) })
 }
 
 // deployment is what the flags say, over a version.
 func (f deploymentFlags) deployment(base uint64) client.Deployment {
-	d := client.Deployment{Base: base, Author: f.Author, Message: f.Message}
-	if d.Author == "" {
-		d.Author = whoami()
-	}
-	return d
+	return client.Deployment{Base: base, Author: cmp.Or(f.Author, whoami()), Message: f.Message}
 }
 
-// carryOut asks, unless told not to, and deploys. A person may think for longer than a request waits.
-func (f deploymentFlags) carryOut(s *shell, o *client.Operator, question string, do func(context.Context) (client.Deployed, error)) error {
-	if !f.Yes && term.IsTerminal(int(os.Stdin.Fd())) {
-		s.notef("%s [y/N] ", question)
-		line, err := bufio.NewReader(os.Stdin).ReadString('\n')
-		if answer := strings.ToLower(strings.TrimSpace(line)); err != nil || answer != "y" && answer != "yes" {
-			return errors.New("nothing was changed")
-		}
+// carryOut asks, unless told not to, and deploys.
+func (f deploymentFlags) carryOut(s *session, dryRun bool, question string, deploy func() (client.Deployed, error)) error {
+	if dryRun {
+		s.printf("Nothing was changed: --dry-run.\n")
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, adminPatience)
-	defer cancel()
-	done, err := do(ctx)
+	if !f.Yes && show.Terminal(s.in) && !s.agrees(question) {
+		return errors.New("nothing was changed")
+	}
+	done, err := deploy()
 	switch {
 	case err != nil:
 		return advise(err, knownSettings)
@@ -131,10 +113,7 @@ func whoami() string {
 }
 
 // colours says whether to print in colour: on a terminal, unless NO_COLOR (no-color.org) is set.
-func (s *shell) colours() bool {
-	f, ok := s.out.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd())) && os.Getenv("NO_COLOR") == ""
-}
+func (s *shell) colours() bool { return show.Terminal(s.out) && os.Getenv("NO_COLOR") == "" }
 
 // configCommand is `stoker config`.
 type configCommand struct {
@@ -154,23 +133,17 @@ func (*configPull) Help() string {
 }
 
 // Run writes the file.
-func (c *configPull) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		v, err := o.Settings(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		text := pulled(v)
-		if c.File == "-" {
-			s.printf("%s", text)
-			return nil
-		}
-		if err := writeNew(c.File, text, c.Force); err != nil {
-			return err
-		}
-		show.Say(s.out, "%s is version %d. Edit it; `stoker deploy` shows what changes and puts it into force.", c.File, v.Version)
+func (c *configPull) Run(s *session) error {
+	v, err := s.Settings(s.soon())
+	if err != nil {
+		return err
+	}
+	if c.File == "-" {
+		s.printf("%s", pulled(v))
 		return nil
-	})
+	}
+	err = writeNew(c.File, pulled(v), c.Force)
+	return s.done(err, "%s is version %d. Edit it; `stoker deploy` shows what changes and puts it into force.", c.File, v.Version)
 }
 
 // pulled is a version as a file.
@@ -202,16 +175,14 @@ type versionsCommand struct {
 }
 
 type versionsList struct {
-	operatorFlags
-	All  bool `help:"All of them, not only the newest 50."`
-	JSON bool `name:"json" help:"Print JSON."`
+	viewFlags
+	All bool `help:"All of them, not only the newest 50."`
 }
 
 type versionsShow struct {
-	operatorFlags
+	viewFlags
 	Version uint64 `arg:"" optional:"" complete:"version" help:"Its number (the one in force)."`
 	Diff    bool   `help:"Show what it changed against the version before."`
-	JSON    bool   `name:"json" help:"Print JSON."`
 }
 
 // Help shows how to call it.
@@ -221,63 +192,46 @@ func (*versionsShow) Help() string {
 }
 
 // Run lists.
-func (c *versionsList) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		page, err := o.SettingsVersions(ctx, "")
-		for more := page.Next; err == nil && c.All && more != ""; {
-			var older client.SettingsPage
-			older, err = o.SettingsVersions(ctx, more)
-			page.Versions, more = append(page.Versions, older.Versions...), older.Next
-			page.Next = more
-		}
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(page)
-		}
-		show.Versions(s.out, page)
-		return nil
-	})
+func (c *versionsList) Run(s *session) error {
+	page, err := s.SettingsVersions(s.soon(), "")
+	for err == nil && c.All && page.Next != "" {
+		var older client.SettingsPage
+		older, err = s.SettingsVersions(s.soon(), page.Next)
+		page.Versions, page.Next = append(page.Versions, older.Versions...), older.Next
+	}
+	return s.answer(page, err, func() { show.Versions(s.out, page) })
 }
 
 // Run shows one.
-func (c *versionsShow) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		v, err := settingsOf(ctx, o, c.Version)
-		switch {
-		case err != nil:
-			return advise(err, knownSettings)
-		case c.JSON:
-			return s.printJSON(v)
-		case !c.Diff:
-			show.VersionTitle(s.out, v.SettingsLine)
-			s.printf("\n%s", appfile.Write(v.Settings))
-			return nil
-		case v.Version == 1:
-			show.VersionTitle(s.out, v.SettingsLine)
-			s.printf("There is none before it.\n")
-			return nil
-		}
-		before, err := settingsOf(ctx, o, v.Version-1)
-		if err != nil {
-			return advise(err, knownSettings)
-		}
+func (c *versionsShow) Run(s *session) error {
+	v, err := settingsOf(s, c.Version)
+	var text string
+	switch {
+	case err != nil || c.JSON:
+	case !c.Diff:
+		text = "\n" + appfile.Write(v.Settings)
+	case v.Version == 1:
+		text = "There is none before it.\n"
+	default:
+		var before client.SettingsVersion
+		before, err = settingsOf(s, v.Version-1)
+		text = diffOf(s, before, v)
+	}
+	return s.answer(v, advise(err, knownSettings), func() {
 		show.VersionTitle(s.out, v.SettingsLine)
-		s.printf("%s", diffOf(s, before, v))
-		return nil
+		s.printf("%s", text)
 	})
 }
 
 // settingsOf reads a version; 0 is the one in force.
-func settingsOf(ctx context.Context, o *client.Operator, version uint64) (client.SettingsVersion, error) {
+func settingsOf(s *session, version uint64) (client.SettingsVersion, error) {
 	if version == 0 {
-		return o.Settings(ctx)
+		return s.Settings(s.soon())
 	}
-	return o.SettingsOf(ctx, version)
+	return s.SettingsOf(s.soon(), version)
 }
 
-func diffOf(s *shell, a, b client.SettingsVersion) string {
+func diffOf(s *session, a, b client.SettingsVersion) string {
 	return appfile.Diff(fmt.Sprintf("version %d", a.Version), fmt.Sprintf("version %d", b.Version), a.Settings, b.Settings, s.colours())
 }
 
@@ -299,35 +253,26 @@ and the limits that they were created under.
 }
 
 // Run shows the diff, asks and rolls back.
-func (c *rollbackCommand) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		now, err := o.Settings(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		to := c.Version
-		if to == 0 {
-			to = now.Version - 1
-		}
-		if to == 0 {
-			return fmt.Errorf("version 1 is in force, and there is none before it")
-		}
-		then, err := o.SettingsOf(ctx, to)
-		if err != nil {
-			return advise(err, knownSettings)
-		}
-		diff := diffOf(s, now, then)
-		if diff == "" {
-			s.printf("Nothing to roll back: version %d is the same as version %d.\n", now.Version, to)
-			return nil
-		}
-		s.printf("%s", diff)
-		if c.DryRun {
-			s.printf("Nothing was changed: --dry-run.\n")
-			return nil
-		}
-		return c.carryOut(s, o, fmt.Sprintf("Roll back to version %d?", to), func(ctx context.Context) (client.Deployed, error) {
-			return o.Rollback(ctx, to, c.deployment(now.Version))
-		})
+func (c *rollbackCommand) Run(s *session) error {
+	now, err := s.Settings(s.soon())
+	if err != nil {
+		return err
+	}
+	to := cmp.Or(c.Version, now.Version-1)
+	if to == 0 {
+		return errors.New("version 1 is in force, and there is none before it")
+	}
+	then, err := s.SettingsOf(s.soon(), to)
+	if err != nil {
+		return advise(err, knownSettings)
+	}
+	diff := diffOf(s, now, then)
+	if diff == "" {
+		s.printf("Nothing to roll back: version %d is the same as version %d.\n", now.Version, to)
+		return nil
+	}
+	s.printf("%s", diff)
+	return c.carryOut(s, c.DryRun, fmt.Sprintf("Roll back to version %d?", to), func() (client.Deployed, error) {
+		return s.Rollback(s.soon(), to, c.deployment(now.Version))
 	})
 }

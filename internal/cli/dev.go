@@ -2,11 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,6 +42,8 @@ type devCommand struct {
 	Seed  string `metavar:"DIR|rooms" help:"Run a job on the JPEGs of a folder, or on drawn rooms, so that nothing is empty."`
 	Init  bool   `help:"Write the app's configuration that is in force to that file, if it is not there."`
 	Fresh bool   `help:"Throw away what the folder has and begin anew."`
+
+	lastApp []byte // the app's configuration as it was read last
 }
 
 // Help shows how to call it.
@@ -78,32 +80,21 @@ func (c *devCommand) Run(s *shell) error {
 			s.notef("stoker: %s\n", inWords(err))
 		}
 	}()
-	operator, err := loadOperator(filepath.Join(c.Data, "operator.toml"))
+	session, err := s.openFile(filepath.Join(c.Data, "operator.toml"))
 	if err != nil {
 		return err
 	}
-	api, err := client.New(operator)
-	if err != nil {
+	defer session.close()
+	if err := c.writeApp(session); err != nil {
 		return err
 	}
-	defer api.Close()
-	if err := c.writeApp(s, api.Operator()); err != nil {
+	if err := c.greet(session, cluster); err != nil {
 		return err
 	}
-	if err := c.greet(s, cluster, api, operator); err != nil {
-		return err
-	}
-	if err := c.seed(s, cluster, api); err != nil && s.ctx.Err() == nil {
+	if err := c.seed(session, cluster); err != nil && s.ctx.Err() == nil {
 		s.notef("stoker: --seed: %s\n", inWords(err)) // the cluster runs, and is of use without
 	}
-	ctx, stop := context.WithCancel(s.ctx)
-	followed := make(chan struct{})
-	go func() {
-		(&appWatch{path: c.App}).follow(ctx, s, api.Operator())
-		close(followed)
-	}()
-	defer func() { stop(); <-followed }()
-	return watch(s, cluster)
+	return c.watch(session, cluster)
 }
 
 // port is what tells two addresses of this machine apart: 0.0.0.0 is reached as 127.0.0.1.
@@ -123,10 +114,7 @@ func (c *devCommand) prepare() error {
 			return err
 		}
 	}
-	addr := c.HTTP
-	if addr == "" {
-		addr = fmt.Sprintf("127.0.0.1:%d", setup.DefaultHTTP)
-	}
+	addr := cmp.Or(c.HTTP, fmt.Sprintf("127.0.0.1:%d", setup.DefaultHTTP))
 	nodes, err := local.InOrder(max(c.Nodes, 1), addr)
 	if err != nil {
 		return err
@@ -139,11 +127,11 @@ func (c *devCommand) prepare() error {
 }
 
 // writeApp writes the configuration in force for who wants to edit it.
-func (c *devCommand) writeApp(s *shell, o *client.Operator) error {
-	if _, err := os.Stat(c.App); !c.Init || err == nil {
+func (c *devCommand) writeApp(s *session) error {
+	if !c.Init || exists(c.App) {
 		return nil
 	}
-	v, err := o.Settings(s.ctx)
+	v, err := s.Settings(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -151,9 +139,8 @@ func (c *devCommand) writeApp(s *shell, o *client.Operator) error {
 }
 
 // greet prints what a developer needs to begin.
-func (c *devCommand) greet(s *shell, cluster *local.Cluster, api *client.Client, operator client.Cluster) error {
-	app := api.App("")
-	user, err := app.SignIn(s.ctx, devDevice)
+func (c *devCommand) greet(s *session, cluster *local.Cluster) error {
+	user, err := s.api.App("").SignIn(s.ctx, devDevice)
 	if err != nil {
 		return err
 	}
@@ -162,24 +149,24 @@ func (c *devCommand) greet(s *shell, cluster *local.Cluster, api *client.Client,
 		s.printf("  %s            http://%s, and port %s for the other nodes\n", n.ID, n.HTTP, port(n.Cluster))
 	}
 	url := "http://" + cluster.Nodes[0].HTTP
-	for _, page := range pages(s.ctx, url) {
-		s.printf("  look at       %s\n", page)
+	for _, page := range []string{"/admin/", "/docs", "/openapi.json"} {
+		s.printf("  look at       %s\n", url+page)
 	}
 	s.printf("  user          %s (%s)\n  user token    %s\n  worker token  %s\n  operator      %s\n\nTry:\n\n",
-		user.UserID, user.Plan, user.Token, operator.WorkerToken, filepath.Join(c.Data, "operator.toml"))
+		user.UserID, user.Plan, user.Token, s.cluster.WorkerToken, filepath.Join(c.Data, "operator.toml"))
 	s.printf("  curl -s %s/me -H 'Authorization: Bearer %s'\n", url, user.Token)
 	s.printf("  curl -s %s/jobs -H 'Authorization: Bearer %s' -H 'Content-Type: application/json' -d '{\"preset\":\"interior\",\"item_count\":1}'\n", url, user.Token)
-	s.printf("  curl -s %s/queue/lease -H 'Authorization: Bearer %s' -H 'Content-Type: application/json' -d '{\"worker_id\":\"me\",\"wait_s\":1}' -i\n", url, operator.WorkerToken)
+	s.printf("  curl -s %s/queue/lease -H 'Authorization: Bearer %s' -H 'Content-Type: application/json' -d '{\"worker_id\":\"me\",\"wait_s\":1}' -i\n", url, s.cluster.WorkerToken)
 	s.printf("\nA worker: stoker worker --operator %s   Ctrl-C ends it all; the data stays.\n", filepath.Join(c.Data, "operator.toml"))
 	return nil
 }
 
 // seed runs a job of the user that greet has named, who keeps as many credits as one begins with.
-func (c *devCommand) seed(s *shell, cluster *local.Cluster, api *client.Client) error {
+func (c *devCommand) seed(s *session, cluster *local.Cluster) error {
 	if c.Seed == "" {
 		return nil
 	}
-	before, err := api.Operator().Jobs(s.ctx, client.JobQuery{Limit: 1})
+	before, err := s.Jobs(s.ctx, client.JobQuery{Limit: 1})
 	if err != nil {
 		return err
 	}
@@ -188,7 +175,7 @@ func (c *devCommand) seed(s *shell, cluster *local.Cluster, api *client.Client) 
 		return nil
 	}
 	s.printf("\n")
-	job, err := demo.Seed{Cluster: cluster, API: api, Photos: c.Seed, Device: devDevice, Spare: devCredits, Screen: s.out}.Run(s.ctx)
+	job, err := demo.Seed{Cluster: cluster, API: s.api, Photos: c.Seed, Device: devDevice, Spare: devCredits, Screen: s.out}.Run(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -197,22 +184,28 @@ func (c *devCommand) seed(s *shell, cluster *local.Cluster, api *client.Client) 
 	return nil
 }
 
-// watch returns when the user has had enough, or with the reason when a node ends by itself.
-func watch(s *shell, cluster *local.Cluster) error {
-	died := make(chan error)
+// lookEvery is how often `stoker dev` looks at the app's configuration. It reads the file: an editor that puts a new file in its
+// place, and a disk that is somebody else's, need no more than that, and a watcher of the system's would.
+const lookEvery = 300 * time.Millisecond
+
+// watch deploys the app's configuration whenever it changes; if it is wrong, the last good one stays in force. It returns when the user
+// has had enough, or with the reason when the last node has ended by itself.
+func (c *devCommand) watch(s *session, cluster *local.Cluster) error {
+	died := make(chan error, len(cluster.Nodes))
 	for _, n := range cluster.Nodes {
 		go func(p *local.Process) {
 			<-p.Ended()
 			if err := p.Failure(); err != nil {
-				select {
-				case died <- err:
-				case <-s.ctx.Done():
-				}
+				died <- err
 			}
 		}(n.Process())
 	}
 	for alive := len(cluster.Nodes); ; {
+		if err := c.look(s); err != nil && s.ctx.Err() == nil {
+			s.notef("stoker: %s\nstoker: what was in force before stays so.\n", inWords(err))
+		}
 		select {
+		case <-time.After(lookEvery):
 		case <-s.ctx.Done():
 			s.notef("\nstopping…\n")
 			return nil
@@ -225,80 +218,33 @@ func watch(s *shell, cluster *local.Cluster) error {
 	}
 }
 
-// lookEvery is how often `stoker dev` looks at the app's configuration. It reads the file: an editor that puts a new file in its
-// place, and a disk that is somebody else's, need no more than that, and a watcher of the system's would.
-const lookEvery = 300 * time.Millisecond
-
-// appWatch deploys a file whenever it changes.
-type appWatch struct {
-	path string
-	last []byte // as it was looked at last; nil: it was not there
-}
-
-// follow deploys the file as it is and whenever it changes, until ctx ends. What is wrong with it is said, and the last good one
-// stays in force.
-func (w *appWatch) follow(ctx context.Context, s *shell, o *client.Operator) {
-	tick := time.NewTicker(lookEvery)
-	defer tick.Stop()
-	for {
-		if err := w.look(ctx, s, o); err != nil && ctx.Err() == nil {
-			s.notef("stoker: %s\nstoker: what was in force before stays so.\n", inWords(err))
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
-
 // look deploys the file if it is another one than before.
-func (w *appWatch) look(ctx context.Context, s *shell, o *client.Operator) error {
-	text, err := textfile.Read(w.path)
+func (c *devCommand) look(s *session) error {
+	text, err := textfile.Read(c.App)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // an editor is about to put it back
 	}
-	if err != nil || bytes.Equal(text, w.last) {
+	if err != nil || bytes.Equal(text, c.lastApp) {
 		return err
 	}
-	w.last = text
-	want, err := appfile.Parse(w.path, text)
+	c.lastApp = text
+	want, err := appfile.Parse(c.App, text)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, adminPatience)
-	defer cancel()
-	check, err := o.CheckSettings(ctx, want, 0)
+	check, err := s.CheckSettings(s.soon(), want, 0)
 	if err != nil {
-		return advise(appfile.Locate(w.path, text, err), knownSettings)
+		return advise(appfile.Locate(c.App, text, err), knownSettings)
 	}
 	if !check.Changes {
-		s.printf("%s is version %d, which is in force.\n", w.path, check.Version)
+		s.printf("%s is version %d, which is in force.\n", c.App, check.Version)
 		return nil
 	}
-	done, err := o.Deploy(ctx, want, client.Deployment{Author: whoami(), Message: "stoker dev"})
+	done, err := s.Deploy(s.soon(), want, client.Deployment{Author: whoami(), Message: "stoker dev"})
 	if err != nil {
 		return advise(err, knownSettings)
 	}
-	s.printf("%s", appfile.Diff(fmt.Sprintf("version %d", check.Version), w.path, check.Before, check.After, s.colours()))
-	s.printf("%s is version %d and in force.\n", w.path, done.Version)
+	s.printf("%s", appfile.Diff(fmt.Sprintf("version %d", check.Version), c.App, check.Before, check.After, s.colours()))
+	s.printf("%s is version %d and in force.\n", c.App, done.Version)
 	return nil
-}
-
-// pages are what a browser can look at; one that this version does not have is not named.
-func pages(ctx context.Context, url string) (found []string) {
-	for _, path := range []string{"/admin/", "/docs", "/openapi.json"} {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
-		if err == nil {
-			if res, err := http.DefaultTransport.RoundTrip(req); err == nil { // a page may send to its login
-				res.Body.Close()
-				if res.StatusCode != http.StatusNotFound {
-					found = append(found, url+path)
-				}
-			}
-		}
-		cancel()
-	}
-	return found
 }

@@ -5,20 +5,13 @@
 // anywhere else: its own way would spread the same over constructors. `serve` is handed in by main as a [Hooks] value, since running a
 // node needs the inner rooms.
 //
+// A command that speaks to a cluster embeds operatorFlags or viewFlags, and its Run takes a *session: the shell connects before it and
+// adds advice to a refusal after it. Any other Run takes the *shell. A method check, if there is one, runs before both.
+//
 //	table/    the command line out of the table, on cobra
-//	config/   stoker.toml, the environment and the flags of `serve`
-//	setup/    founds a cluster: keys, certificates, tokens, folders
-//	local/    nodes as processes on this machine
-//	status/   what `stoker status` shows
-//	queue/    what `stoker queue` shows
-//	worker/   what `stoker worker list` shows
+//	appfile/  stoker.app.toml
 //	importer/ what `stoker import` brings over
 //	sql/      how `stoker sql` and `stoker export` read, show and keep answers
-//	user/     what `stoker user` shows
-//	webhook/  what `stoker webhook` shows
-//	show/     how all of these look
-//	picture/  the sample worker's edits and the demo's rooms
-//	demo/     `stoker demo`
 //
 // # Invariants
 //

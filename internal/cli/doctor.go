@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -20,9 +19,8 @@ import (
 // doctorCommand is `stoker doctor`.
 type doctorCommand struct {
 	Config string `env:"STOKER_CONFIG" metavar:"FILE" complete:".toml" help:"The node's configuration (./stoker.toml, else /var/lib/stoker/stoker.toml)."`
-	operatorFlags
+	viewFlags
 	Alive bool `help:"Only say whether the node's process answers: the health check of a container."`
-	JSON  bool `name:"json" help:"Print JSON."`
 }
 
 // nodePlaces are where a node's configuration is looked for when nobody says where it is: here, and where packages and install.sh put it.
@@ -70,19 +68,14 @@ func (c *doctorCommand) node() (string, error) {
 	if c.Config != "" || c.Operator != "" || len(c.Endpoint) > 0 {
 		return c.Config, nil
 	}
-	for _, place := range nodePlaces {
-		_, err := os.Stat(place)
-		if err == nil {
-			return place, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("%w: run it as root, or as the node's user", err)
-		}
+	path, err := firstFile(nodePlaces)
+	if err != nil {
+		return "", fmt.Errorf("%w: run it as root, or as the node's user", err)
 	}
-	if _, err := c.path(); err != nil {
+	if _, err := c.path(); path == "" && err != nil {
 		return "", errors.New("what to look at? There is no stoker.toml here: name a node's with --config, or a cluster's operator.toml with --operator; `stoker init` writes both")
 	}
-	return "", nil
+	return path, nil
 }
 
 func (c *doctorCommand) onNode(s *shell, path string) (found []show.Finding, err error) {
@@ -110,7 +103,7 @@ func (c *doctorCommand) fromOutside(ctx context.Context) (found []show.Finding, 
 		return nil, err
 	}
 	const check = "cluster"
-	status, silent, err := (&statusCommand{operatorFlags: c.operatorFlags}).view(ctx)
+	status, silent, err := c.status(ctx)
 	if err != nil {
 		remedy := "Run `stoker doctor` on the nodes' machines."
 		if refused := (*client.Error)(nil); errors.As(err, &refused) {
@@ -142,11 +135,7 @@ func alive(ctx context.Context, c config.Config) error {
 		}
 		return conn.Close()
 	}
-	scheme := "http://"
-	if c.TLSCert != "" {
-		scheme = "https://"
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+addr+"/health", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Scheme()+"://"+addr+"/health", nil)
 	if err != nil {
 		return err
 	}

@@ -19,18 +19,18 @@ import (
 
 // Codes of refusals that say too little to somebody at a prompt. The wire contract lists all.
 const (
-	codeNotFound    = "NOT_FOUND"
-	codeForbidden   = "FORBIDDEN"
-	codeNoMethod    = "METHOD_NOT_ALLOWED"
-	codeNoPreset    = "INVALID_PRESET"
-	codeTransition  = "JOB_INVALID_TRANSITION"
-	codeNoToken     = "AUTH_REQUIRED"
-	codeWrongToken  = "AUTH_INVALID_TOKEN"
-	codeOldToken    = "AUTH_EXPIRED_TOKEN"
-	unknownPath     = "nothing under this path" // part of the message to a path that a node does not have
-	anOlderCluster  = "this cluster is older than this binary: upgrade its nodes first"
-	anotherOperator = "name an operator.toml with a good token with --operator; `stoker access` makes and lists them"
-	widerScope      = "name an operator.toml with such a token with --operator, or put it into STOKER_ADMIN_TOKEN"
+	codeNotFound     = "NOT_FOUND"
+	codeForbidden    = "FORBIDDEN"
+	codeNoMethod     = "METHOD_NOT_ALLOWED"
+	codeNoPreset     = "INVALID_PRESET"
+	codeFeatureLevel = "FEATURE_LEVEL"
+	codeNoToken      = "AUTH_REQUIRED"
+	codeWrongToken   = "AUTH_INVALID_TOKEN"
+	codeOldToken     = "AUTH_EXPIRED_TOKEN"
+	unknownPath      = "nothing under this path" // part of the message to a path that a node does not have
+	anOlderCluster   = "this cluster is older than this binary: upgrade its nodes first"
+	anotherOperator  = "name an operator.toml with a good token with --operator; `stoker access` makes and lists them"
+	widerScope       = "name an operator.toml with such a token with --operator, or put it into STOKER_ADMIN_TOKEN"
 )
 
 // hints say by code what to do about a refusal.
@@ -47,8 +47,8 @@ func (a advised) Unwrap() error { return a.refusal }
 
 // advise adds to a refusal what to do about it, unless the cluster has said that already. An error that no hint knows stays as it is.
 func advise(err error, what hints) error {
-	var e *client.Error
-	if !errors.As(err, &e) {
+	e, refused := errors.AsType[*client.Error](err)
+	if !refused || errors.As(err, new(advised)) {
 		return err
 	}
 	hint := what[e.Code]

@@ -1,29 +1,30 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"golang.org/x/term"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/importer"
+	"github.com/akfldk1028/stoker/internal/config"
+	"github.com/akfldk1028/stoker/internal/show"
 	"github.com/akfldk1028/stoker/internal/textfile"
 )
 
 // importCommand is `stoker import`.
 type importCommand struct {
-	operatorFlags
+	viewFlags
 	Dump    string   `arg:"" optional:"" type:"existingfile" help:"The old stack's database: an SQLite file, or the SQL that wrangler d1 export or sqlite3 .dump writes."`
 	DryRun  bool     `help:"Say what would be imported, and write nothing."`
 	Open    string   `enum:"refuse,cancel" default:"refuse" help:"What to do about jobs that have not ended there: refuse everything, or cancel: bring them as canceled and refund what was not done (${default})."`
@@ -37,7 +38,6 @@ type importCommand struct {
 	BalancesRate int    `default:"20" metavar:"N" help:"Ask for so many users a second (${default})."`
 
 	Strict bool `help:"Write nothing at all if a row cannot be understood."`
-	JSON   bool `name:"json" help:"Print JSON."`
 
 	ObjectsFrom     string `metavar:"s3://BUCKET/PREFIX" help:"Copy the objects of this bucket, too."`
 	ObjectsEndpoint string `metavar:"URL" help:"Where that bucket is, as in https://ACCOUNT.r2.cloudflarestorage.com."`
@@ -57,7 +57,7 @@ docs/moving-over.md has all the steps in their order.`
 }
 
 // Run imports and tells what became of it.
-func (c *importCommand) Run(s *shell) (err error) {
+func (c *importCommand) Run(s *session) error {
 	if c.Dump == "" && c.ObjectsFrom == "" {
 		return errors.New("import: what? Name a dump, --objects-from, or both")
 	}
@@ -70,38 +70,33 @@ func (c *importCommand) Run(s *shell) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, m := range []struct {
-		flag string
-		from []string
-		to   *map[string]string
-	}{{"plan", c.Plan, &opt.Plans}, {"preset", c.Preset, &opt.Presets}, {"concept", c.Concept, &opt.Concepts}} {
-		if *m.to, err = renamed(m.flag, m.from); err != nil {
-			return err
+	renamed := func(flag string, pairs []string) map[string]string {
+		names := map[string]string{}
+		for _, p := range pairs {
+			before, here, _ := strings.Cut(p, "=")
+			if names[before] = here; before == "" || here == "" {
+				err = cmp.Or(err, fmt.Errorf("import: --%s %s: want OLD=NEW, as in premium=pro", flag, p))
+			}
 		}
+		return names
 	}
-	cluster, err := c.dial()
+	opt.Plans, opt.Presets, opt.Concepts = renamed("plan", c.Plan), renamed("preset", c.Preset), renamed("concept", c.Concept)
 	if err != nil {
 		return err
 	}
-	defer cluster.Close()
-	o := cluster.Operator()
-	terminal := false
-	if f, ok := s.err.(*os.File); ok {
-		terminal = term.IsTerminal(int(f.Fd()))
-	}
-	progress := importer.NewProgress(s.err, terminal)
+	progress := show.NewProgress(s.err, show.Terminal(s.err))
 	report := &importer.Report{DryRun: c.DryRun}
 	if c.Dump != "" {
-		report, err = c.database(s, o, opt, balances, progress)
+		report, err = c.database(s, opt, balances, progress)
 	}
 	if err == nil && from.Client != nil {
-		report.Objects, err = c.objects(s, o, from, progress)
+		report.Objects, err = c.objects(s, from, progress)
 	}
 	progress.Close()
 	return c.tell(s, report, err)
 }
 
-func (c *importCommand) database(s *shell, o *client.Operator, opt importer.Options, from importer.Balances, p *importer.Progress) (*importer.Report, error) {
+func (c *importCommand) database(s *session, opt importer.Options, from importer.Balances, p *show.Progress) (*importer.Report, error) {
 	dump, err := importer.Open(s.ctx, c.Dump)
 	if err != nil {
 		return nil, fmt.Errorf("import: %w", err)
@@ -111,12 +106,12 @@ func (c *importCommand) database(s *shell, o *client.Operator, opt importer.Opti
 			return nil, errors.Join(fmt.Errorf("import: %w", err), dump.Close())
 		}
 	}
-	report, err := importer.Import(s.ctx, dump, o, opt, p)
+	report, err := importer.Import(s.ctx, dump, s.Operator, opt, p)
 	return report, errors.Join(advise(err, nil), dump.Close())
 }
 
 // tell prints the report, and fails if something is not here.
-func (c *importCommand) tell(s *shell, report *importer.Report, err error) error {
+func (c *importCommand) tell(s *session, report *importer.Report, err error) error {
 	if report != nil && c.JSON {
 		err = errors.Join(err, s.printJSON(report))
 	} else if report != nil {
@@ -138,9 +133,8 @@ func (c *importCommand) balances() (b importer.Balances, err error) {
 	if c.BalancesFrom == "" {
 		return b, nil
 	}
-	u, err := url.Parse(c.BalancesFrom)
 	switch {
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case config.ParseURL(c.BalancesFrom) == nil:
 		return b, fmt.Errorf("import: --balances-from %s: want https://HOST, the address that the app calls", c.BalancesFrom)
 	case c.JWTSecret == "" || c.Dump == "":
 		return b, errors.New("import: --balances-from needs the dump, which names the users, and --jwt-secret FILE, the old JWT_SECRET")
@@ -156,19 +150,6 @@ func (c *importCommand) balances() (b importer.Balances, err error) {
 		return b, fmt.Errorf("import: --jwt-secret %s holds no text", c.JWTSecret)
 	}
 	return b, nil
-}
-
-// renamed reads OLD=NEW.
-func renamed(flag string, from []string) (map[string]string, error) {
-	out := map[string]string{}
-	for _, p := range from {
-		before, here, ok := strings.Cut(p, "=")
-		if !ok || before == "" || here == "" {
-			return nil, fmt.Errorf("import: --%s %s: want OLD=NEW, as in premium=pro", flag, p)
-		}
-		out[before] = here
-	}
-	return out, nil
 }
 
 // bucket is the old one; its client is nil if there is none.
@@ -193,34 +174,40 @@ func (c *importCommand) bucket() (b importer.Bucket, err error) {
 const keyLife = 48 * time.Hour
 
 // objects copies with an access key that lives as long as the copy.
-func (c *importCommand) objects(s *shell, o *client.Operator, from importer.Bucket, p *importer.Progress) (out *importer.Copied, err error) {
+func (c *importCommand) objects(s *session, from importer.Bucket, p *show.Progress) (*importer.Copied, error) {
 	if c.DryRun {
 		return importer.Copy(s.ctx, from, importer.Bucket{}, true, p)
 	}
-	known, err := c.cluster()
+	to, revoke, err := s.bucket("import "+s.now().UTC().Format("20060102-150405"), "read-write")
 	if err != nil {
 		return nil, err
 	}
-	secret, key, at, err := o.CreateKey(s.ctx, client.NewKey{Name: "import " + s.now().UTC().Format("20060102-150405"), Access: "read-write", Life: keyLife})
+	copied, err := importer.Copy(s.ctx, from, to, false, p)
+	return copied, errors.Join(err, revoke())
+}
+
+// bucket opens the cluster's bucket with a new access key, which the caller revokes.
+func (s *session) bucket(keyName, access string) (b importer.Bucket, revoke func() error, err error) {
+	secret, key, at, err := s.CreateKey(s.ctx, client.NewKey{Name: keyName, Access: access, Life: keyLife})
 	if err != nil {
-		return nil, advise(err, nil)
+		return b, nil, err
 	}
-	defer func() {
+	revoke = func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), adminPatience)
 		defer cancel()
-		err = errors.Join(err, advise(o.RevokeKey(ctx, key.Name), nil))
-	}()
-	to := importer.Bucket{Name: at.Bucket}
-	if to.Client, err = s3At(at.Endpoint, at.Region, credentials.NewStaticV4(key.AccessKey, secret, ""), known); err != nil {
-		return nil, err
+		return advise(s.RevokeKey(ctx, key.Name), nil)
 	}
-	return importer.Copy(s.ctx, from, to, false, p)
+	b.Name = at.Bucket
+	if b.Client, err = s3At(at.Endpoint, at.Region, credentials.NewStaticV4(key.AccessKey, secret, ""), s.cluster); err != nil {
+		return b, nil, errors.Join(err, revoke())
+	}
+	return b, revoke, nil
 }
 
 // s3At makes a client of an S3; roots are believed beside the system's.
 func s3At(endpoint, region string, keys *credentials.Credentials, where client.Cluster) (*minio.Client, error) {
-	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	u := config.ParseURL(endpoint)
+	if u == nil {
 		return nil, fmt.Errorf("import: %q is no endpoint: want https://HOST", endpoint)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()

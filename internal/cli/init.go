@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"path/filepath"
 
 	"github.com/akfldk1028/stoker/internal/setup"
@@ -24,34 +25,46 @@ func (*initCommand) Help() string {
 
 // Run writes the folders and says what comes next.
 func (c *initCommand) Run(s *shell) error {
-	plan := setup.Plan{Out: c.Out, Force: c.Force}
-	for _, text := range c.Node {
-		n, err := setup.ParseNode(text)
-		if err != nil {
-			return err
-		}
-		plan.Nodes = append(plan.Nodes, n)
-	}
-	made, err := setup.Found(plan)
+	nodes, err := parseNodes(c.Node)
 	if err != nil {
 		return err
 	}
-	show.Say(s.out, "A new cluster of %d in %s. Next:\n\n1. Copy each node's folder to its machine, beside this binary:", len(made.Nodes), made.Out)
-	for _, n := range made.Nodes {
-		s.printf("     scp -r stoker %s %s:\n", filepath.Join(made.Out, n.ID), n.Host)
+	made, err := setup.Found(setup.Plan{Nodes: nodes, Out: c.Out, Force: c.Force})
+	if err != nil {
+		return err
 	}
-	if len(made.Nodes) == 1 {
-		s.printf("2. Start it:\n")
-	} else {
-		show.Say(s.out, "2. Start a node on each. The first time none serves before all %d run; later most of them are enough:", len(made.Nodes))
+	show.Say(s.out, "A new cluster of %d in %s. Next:\n\n1. Copy each node's folder to its machine, beside this binary:", len(nodes), made.Out)
+	start := "2. Start it:"
+	if len(nodes) > 1 {
+		start = fmt.Sprintf("2. Start a node on each. The first time none serves before all %d run; later most of them are enough:", len(nodes))
 	}
-	for _, n := range made.Nodes {
-		s.printf("     ./stoker serve --config %s/stoker.toml\n", n.ID)
-	}
+	copyAndStart(s, made, start)
 	show.Say(s.out, "3. Keep %s here and secret: it opens everything. Look at the cluster, and give it a worker:\n"+
 		"     stoker status --operator %[1]s\n     stoker worker --operator %[1]s\n\n"+
 		"The folders hold private keys: remove them here once they are copied. Clients use port %d (tls_cert or tls_acme_domains give it TLS); "+
 		"the nodes need port %d of each other.",
 		made.Operator, made.Nodes[0].HTTP, made.Nodes[0].Cluster)
 	return nil
+}
+
+// parseNodes reads the values of --node.
+func parseNodes(texts []string) (nodes []setup.Node, err error) {
+	nodes = make([]setup.Node, len(texts))
+	for i, text := range texts {
+		if nodes[i], err = setup.ParseNode(text); err != nil {
+			return nil, err
+		}
+	}
+	return nodes, nil
+}
+
+// copyAndStart prints the commands that copy the nodes' folders and, below a heading, those that start them.
+func copyAndStart(s *shell, made setup.Cluster, heading string) {
+	for _, n := range made.Nodes {
+		s.printf("     scp -r stoker %s %s:\n", filepath.Join(made.Out, n.ID), n.Host)
+	}
+	show.Say(s.out, "%s", heading)
+	for _, n := range made.Nodes {
+		s.printf("     ./stoker serve --config %s/stoker.toml\n", n.ID)
+	}
 }

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"context"
 	"errors"
-	"io"
-	"time"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
@@ -38,14 +35,13 @@ type oneJob struct {
 var noSuchJob = hints{client.CodeJobNotFound: "`stoker job list` lists those that there are"}
 
 type jobList struct {
-	operatorFlags
+	viewFlags
 	User   string        `metavar:"USER" complete:"user" help:"Only this user's."`
 	Status client.Status `enum:",created,uploaded,queued,running,done,failed,canceled" default:"" metavar:"STATUS" help:"Only those that are created, uploaded, queued, running, done, failed or canceled."`
 	Preset string        `metavar:"PRESET" complete:"preset" help:"Only those of this preset."`
 	Search string        `metavar:"TEXT" help:"Only those with this in their id, their user's or an error."`
 	Limit  int           `default:"50" metavar:"N" help:"How many at most (${default})."`
 	Cursor string        `metavar:"CURSOR" help:"Go on where an earlier list ended."`
-	JSON   bool          `name:"json" help:"Print JSON."`
 }
 
 type jobShow struct{ oneJob }
@@ -65,85 +61,63 @@ job debits its user like any other, and may be refused like any other. ` + "`sto
 }
 
 // Run lists them, page by page, up to the limit.
-func (c *jobList) Run(s *shell) error {
+func (c *jobList) Run(s *session) error {
 	if c.Limit < 1 {
 		return errors.New("--limit: give 1 or more")
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		q := client.JobQuery{User: c.User, Status: c.Status, Preset: c.Preset, Search: c.Search, Cursor: c.Cursor}
-		all := client.JobLines{Jobs: []client.JobLine{}}
-		for {
-			q.Limit = min(c.Limit-len(all.Jobs), 50)
-			page, err := o.Jobs(ctx, q)
-			if err != nil {
-				return advise(err, hints{codeNotFound: "`stoker user list` lists those that there are"})
-			}
-			all.Jobs, all.Next = append(all.Jobs, page.Jobs...), page.Next
-			if q.Cursor = page.Next; q.Cursor == "" || len(all.Jobs) >= c.Limit {
-				break
-			}
+	q := client.JobQuery{User: c.User, Status: c.Status, Preset: c.Preset, Search: c.Search, Cursor: c.Cursor}
+	all := client.JobLines{Jobs: []client.JobLine{}}
+	for {
+		q.Limit = min(c.Limit-len(all.Jobs), 50) // no more than is shown: the cursor goes on behind it
+		page, err := s.Jobs(s.soon(), q)
+		all.Jobs, all.Next = append(all.Jobs, page.Jobs...), page.Next
+		if q.Cursor = page.Next; err != nil || q.Cursor == "" || len(all.Jobs) >= c.Limit {
+			err = advise(err, hints{codeNotFound: "`stoker user list` lists those that there are"})
+			return s.answer(all, err, func() { show.Jobs(s.out, all, q.User+string(q.Status)+q.Preset+q.Search != "", s.now()) })
 		}
-		if c.JSON {
-			return s.printJSON(all)
-		}
-		show.Jobs(s.out, all, q.User+string(q.Status)+q.Preset+q.Search != "", s.now())
-		return nil
-	})
+	}
 }
 
 // Run shows it.
-func (c *jobShow) Run(s *shell) error {
-	return view(s, c.viewFlags, noSuchJob, about(c.Job, (*client.Operator).Job), func(out io.Writer, j client.JobDetail, _ time.Time) { show.Job(out, j) })
+func (c *jobShow) Run(s *session) error {
+	j, err := s.Job(s.soon(), c.Job)
+	return s.answer(j, advise(err, noSuchJob), func() { show.Job(s.out, j) })
 }
 
 // Run shows its life.
-func (c *jobLog) Run(s *shell) error {
-	return view(s, c.viewFlags, noSuchJob, about(c.Job, (*client.Operator).JobLog), func(out io.Writer, log client.JobLog, _ time.Time) { show.Log(out, log) })
+func (c *jobLog) Run(s *session) error {
+	log, err := s.JobLog(s.soon(), c.Job)
+	return s.answer(log, advise(err, noSuchJob), func() { show.Log(s.out, log) })
 }
 
 // Run says what it waits for.
-func (c *jobWhy) Run(s *shell) error {
-	return view(s, c.viewFlags, noSuchJob, about(c.Job, (*client.Operator).Explain), show.Why)
+func (c *jobWhy) Run(s *session) error {
+	why, err := s.Explain(s.soon(), c.Job)
+	return s.answer(why, advise(err, noSuchJob), func() { show.Why(s.out, why, s.now()) })
 }
 
 // Run cancels it.
-func (c *jobCancel) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		refunded, err := o.CancelJob(ctx, c.Job)
-		if err != nil {
-			return advise(err, hints{client.CodeJobNotFound: noSuchJob[client.CodeJobNotFound], codeTransition: "what has ended stays as it is"})
-		}
-		if c.JSON {
-			return s.printJSON(struct {
-				JobID    string `json:"job_id"`
-				Refunded int64  `json:"refunded"`
-			}{c.Job, refunded})
-		}
+func (c *jobCancel) Run(s *session) error {
+	refunded, err := s.CancelJob(s.soon(), c.Job)
+	err = advise(err, hints{client.CodeTransition: "what has ended stays as it is"})
+	return s.answer(map[string]any{"job_id": c.Job, "refunded": refunded}, advise(err, noSuchJob), func() {
 		show.Say(s.out, "%s is canceled; %d credits were given back. `stoker job log %[1]s` shows its life.", c.Job, refunded)
-		return nil
 	})
 }
 
 // Run tries again.
-func (c *jobRetry) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		id, items, err := o.RetryJob(ctx, c.Job)
-		if err != nil {
-			return advise(err, hints{
-				client.CodeJobNotFound: noSuchJob[client.CodeJobNotFound],
-				codeTransition:         "`stoker job why " + c.Job + "` says what it waits for, `stoker job cancel` ends it",
-				client.CodeNoCredits:   "`stoker user grant USER CREDITS --reason TEXT` pays for the new job",
-				client.CodeConcurrency: "try it again when one of the user's jobs has ended",
-			})
-		}
-		if c.JSON {
-			return s.printJSON(struct {
-				JobID   string `json:"job_id"`
-				RetryOf string `json:"retry_of"`
-				Items   int    `json:"items"`
-			}{id, c.Job, items})
-		}
+func (c *jobRetry) Run(s *session) error {
+	id, items, err := s.RetryJob(s.soon(), c.Job)
+	err = advise(err, hints{
+		client.CodeTransition:  "`stoker job why " + c.Job + "` says what it waits for, `stoker job cancel` ends it",
+		client.CodeNoCredits:   "`stoker user grant USER CREDITS --reason TEXT` pays for the new job",
+		client.CodeConcurrency: "try it again when one of the user's jobs has ended",
+	})
+	return s.answer(struct {
+		JobID   string `json:"job_id"`
+		RetryOf string `json:"retry_of"`
+		Items   int    `json:"items"`
+	}{id, c.Job, items}, advise(err, noSuchJob), func() {
 		show.Say(s.out, "%d of the items of %s are tried again in the new job %s: `stoker job why %[3]s` follows it.", items, c.Job, id)
-		return nil
 	})
 }

@@ -1,13 +1,8 @@
 package cli
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"os"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/config"
@@ -25,9 +20,7 @@ func (*membersCommand) Help() string {
 }
 
 // Run lists.
-func (c *membersCommand) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Members, show.Members)
-}
+func (c *membersCommand) Run(s *session) error { return view(s, s.Members, show.Members) }
 
 // memberCommand is `stoker member`.
 type memberCommand struct {
@@ -55,55 +48,34 @@ with --force too. The node's id is never used again: bring the machine back unde
 const removalPatience = 30 * time.Second
 
 // Run looks, asks and removes.
-func (c *memberRemove) Run(s *shell) error {
+func (c *memberRemove) Run(s *session) error {
 	if c.JSON && !c.Yes {
 		return errors.New("--json needs --yes: there would be nobody to ask")
 	}
-	return c.askFor(s, removalPatience, func(ctx context.Context, o *client.Operator) error {
-		if !c.Yes {
-			goes, err := c.confirm(ctx, s, o)
-			if err != nil || !goes {
-				return err
-			}
-		}
-		ctx, cancel := context.WithTimeout(s.ctx, removalPatience) // the person's time to think does not count
-		defer cancel()
-		r, err := o.RemoveMember(ctx, c.ID, c.Force, false)
-		switch {
-		case err != nil:
+	if !c.Yes {
+		would, err := s.RemoveMember(s.within(removalPatience), c.ID, c.Force, true)
+		if err != nil {
 			return advise(err, knownMembers)
-		case c.JSON:
-			return s.printJSON(r)
 		}
+		show.Removal(s.out, would)
+		switch {
+		case would.Refused != "":
+			return errors.New(would.Refused)
+		case !show.Terminal(s.in):
+			return errors.New("nothing was removed: --yes does it without asking")
+		case !s.agrees("Remove " + c.ID + "?"):
+			s.printf("Nothing was removed.\n")
+			return nil
+		}
+	}
+	s.json = c.JSON
+	r, err := s.RemoveMember(s.within(removalPatience), c.ID, c.Force, false)
+	return s.answer(r, advise(err, knownMembers), func() {
 		if c.Yes {
 			show.Removal(s.out, r)
 		}
 		s.printf("%s is removed. Its id is never used again.\n", c.ID)
-		return nil
 	})
-}
-
-// confirm says what the removal would do, and asks on a terminal.
-func (c *memberRemove) confirm(ctx context.Context, s *shell, o *client.Operator) (bool, error) {
-	r, err := o.RemoveMember(ctx, c.ID, c.Force, true)
-	if err != nil {
-		return false, advise(err, knownMembers)
-	}
-	show.Removal(s.out, r)
-	if r.Refused != "" {
-		return false, errors.New(r.Refused)
-	}
-	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return false, errors.New("nothing was removed: --yes does it without asking")
-	}
-	s.printf("Remove %s? [y/N] ", c.ID)
-	var answer string
-	fmt.Scanln(&answer)
-	if answer != "y" && answer != "yes" {
-		s.printf("Nothing was removed.\n")
-		return false, nil
-	}
-	return true, nil
 }
 
 // tokenCommand is `stoker token`.
@@ -125,11 +97,10 @@ func (*tokenCommand) Help() string {
 type tokenList struct{ viewFlags }
 
 type tokenCreate struct {
-	operatorFlags
+	viewFlags
 	TTL  time.Duration `name:"ttl" default:"1h" help:"How long it is good, a minute to 30 days (${default})."`
 	For  string        `metavar:"NODE" help:"The only node id that it is good for (any)."`
 	Note string        `help:"For the list."`
-	JSON bool          `name:"json" help:"Print JSON."`
 }
 
 // Help says where the token goes.
@@ -147,43 +118,32 @@ type tokenRevoke struct {
 }
 
 // Run lists.
-func (c *tokenList) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).JoinTokens, show.JoinTokens)
-}
+func (c *tokenList) Run(s *session) error { return view(s, s.JoinTokens, show.JoinTokens) }
 
 // Run makes a token. Only the token itself goes to the standard output.
-func (c *tokenCreate) Run(s *shell) error {
+func (c *tokenCreate) Run(s *session) error {
 	if c.TTL%time.Second != 0 {
 		return errors.New("--ttl takes whole seconds, as in 1h")
 	}
-	if c.For != "" {
-		if err := config.CheckID(c.For); err != nil {
-			return err
-		}
+	if err := config.CheckID(c.For); c.For != "" && err != nil {
+		return err
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		t := pki.NewJoinToken(c.For)
-		made, err := o.CreateJoinToken(ctx, client.NewJoinToken{ID: t.ID, SecretHash: t.Hash(), Life: c.TTL, For: c.For, Note: c.Note})
-		if err != nil {
-			return advise(err, nil)
-		}
-		t.CAs, t.Endpoints = made.CAs, made.Endpoints
-		if c.JSON {
-			return s.printJSON(struct {
-				Token string `json:"token"`
-				client.JoinToken
-			}{t.String(), made.JoinToken})
-		}
+	t := pki.NewJoinToken(c.For)
+	made, err := s.CreateJoinToken(s.soon(), client.NewJoinToken{ID: t.ID, SecretHash: t.Hash(), Life: c.TTL, For: c.For, Note: c.Note})
+	t.CAs, t.Endpoints = made.CAs, made.Endpoints
+	return s.answer(struct {
+		Token string `json:"token"`
+		client.JoinToken
+	}{t.String(), made.JoinToken}, err, func() {
 		s.printf("%s\n", t)
 		show.Say(s.err, "This is the only copy. It lets one node in, until %s. On the new machine:\n  stoker serve --token … --id n4 --config n4/stoker.toml", made.ExpiresAt.UTC().Format(time.RFC3339))
-		return nil
 	})
 }
 
 // Run revokes.
-func (c *tokenRevoke) Run(s *shell) error {
-	return c.do(s, hints{codeNotFound: "`stoker token` lists them"}, func(ctx context.Context, o *client.Operator) error { return o.RevokeJoinToken(ctx, c.ID) },
-		"%s lets nobody in any more.", c.ID)
+func (c *tokenRevoke) Run(s *session) error {
+	err := advise(s.RevokeJoinToken(s.soon(), c.ID), hints{codeNotFound: "`stoker token` lists them"})
+	return s.done(err, "%s lets nobody in any more.", c.ID)
 }
 
 // autopilotCommand is `stoker autopilot`.
@@ -208,31 +168,18 @@ func (*autopilotSet) Help() string {
 }
 
 // Run shows.
-func (c *autopilotShow) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		m, err := o.Members(ctx)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(m.Autopilot)
-		}
+func (c *autopilotShow) Run(s *session) error {
+	m, err := s.Members(s.soon())
+	return s.answer(m.Autopilot, err, func() {
 		show.Health(s.out, m)
 		s.printf("%s\n", show.Deadline(time.Duration(m.Autopilot.RemoveDeadAfterS)*time.Second))
-		return nil
 	})
 }
 
 // Run sets.
-func (c *autopilotSet) Run(s *shell) error {
+func (c *autopilotSet) Run(s *session) error {
 	if c.RemoveDeadAfter%time.Second != 0 || c.RemoveDeadAfter < 0 {
 		return errors.New("--remove-dead-after takes whole seconds, as in 10m, or 0 for never")
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		if err := o.SetAutopilot(ctx, c.RemoveDeadAfter); err != nil {
-			return advise(err, nil)
-		}
-		s.printf("%s\n", show.Deadline(c.RemoveDeadAfter))
-		return nil
-	})
+	return s.done(s.SetAutopilot(s.soon(), c.RemoveDeadAfter), "%s", show.Deadline(c.RemoveDeadAfter))
 }

@@ -1,13 +1,6 @@
 package cli
 
-import (
-	"context"
-	"io"
-	"time"
-
-	"github.com/akfldk1028/stoker/client"
-	"github.com/akfldk1028/stoker/internal/show"
-)
+import "github.com/akfldk1028/stoker/internal/show"
 
 // leaderCommand is `stoker leader`.
 type leaderCommand struct {
@@ -26,15 +19,9 @@ func (*leaderTransfer) Help() string {
 }
 
 // Run hands over.
-func (c *leaderTransfer) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		leader, err := o.TransferLeadership(ctx, c.ID)
-		if err != nil {
-			return advise(err, knownMembers)
-		}
-		s.printf("%s leads.\n", leader)
-		return nil
-	})
+func (c *leaderTransfer) Run(s *session) error {
+	leader, err := s.TransferLeadership(s.soon(), c.ID)
+	return s.done(advise(err, knownMembers), "%s leads.", leader)
 }
 
 // nodeCommand is `stoker node`.
@@ -56,24 +43,18 @@ type nodeDrain struct {
 	ID string `arg:"" complete:"node" help:"The node's id."`
 }
 
-type nodeResume struct {
-	operatorFlags
-	ID string `arg:"" complete:"node" help:"The node's id."`
-}
+type nodeResume nodeDrain
 
 // Run drains.
-func (c *nodeDrain) Run(s *shell) error {
-	return c.do(s, knownMembers, func(ctx context.Context, o *client.Operator) error { return o.DrainNode(ctx, c.ID) },
+func (c *nodeDrain) Run(s *session) error {
+	return s.done(advise(s.DrainNode(s.soon(), c.ID), knownMembers),
 		"%s is left alone: it does not lead, takes no polls, and /ready says 503. It keeps its vote and its log. `stoker node resume %[1]s` brings it back.", c.ID)
 }
 
 // Run resumes.
-func (c *nodeResume) Run(s *shell) error {
-	return c.do(s, knownMembers, func(ctx context.Context, o *client.Operator) error { return o.ResumeNode(ctx, c.ID) },
-		"%s is back at work.", c.ID)
+func (c *nodeResume) Run(s *session) error {
+	return s.done(advise(s.ResumeNode(s.soon(), c.ID), knownMembers), "%s is back at work.", c.ID)
 }
-
-const codeFeatureLevel = "FEATURE_LEVEL"
 
 // upgradeCommand is `stoker upgrade`.
 type upgradeCommand struct {
@@ -92,8 +73,9 @@ func (*upgradeCommand) Help() string {
 type upgradeStatus struct{ viewFlags }
 
 // Run asks whichever node answers.
-func (c *upgradeStatus) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Upgrade, func(out io.Writer, u client.Upgrade, _ time.Time) { show.Upgrade(out, u) })
+func (c *upgradeStatus) Run(s *session) error {
+	u, err := s.Upgrade(s.soon())
+	return s.answer(u, err, func() { show.Upgrade(s.out, u) })
 }
 
 type upgradeFinalize struct {
@@ -101,13 +83,8 @@ type upgradeFinalize struct {
 }
 
 // Run raises the cluster's level.
-func (c *upgradeFinalize) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		level, err := o.FinalizeUpgrade(ctx)
-		if err != nil {
-			return advise(err, hints{codeFeatureLevel: "`stoker upgrade status` shows who is missing"})
-		}
-		show.Say(s.out, "The cluster is at feature level %d. Nodes of older versions can take part no more.", level)
-		return nil
-	})
+func (c *upgradeFinalize) Run(s *session) error {
+	level, err := s.FinalizeUpgrade(s.soon())
+	err = advise(err, hints{codeFeatureLevel: "`stoker upgrade status` shows who is missing"})
+	return s.done(err, "The cluster is at feature level %d. Nodes of older versions can take part no more.", level)
 }

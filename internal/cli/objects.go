@@ -23,15 +23,13 @@ func (*objectsCommand) Help() string {
 type objectsShow struct{ viewFlags }
 
 // Run asks whichever node answers, which asks the others.
-func (c *objectsShow) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Disks, show.Disks)
-}
+func (c *objectsShow) Run(s *session) error { return view(s, s.Disks, show.Disks) }
 
 type objectsScrub struct{ viewFlags }
 
 // Run begins a pass on all nodes that answer.
-func (c *objectsScrub) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).ScrubObjects, func(out io.Writer, d client.Disks, now time.Time) {
+func (c *objectsScrub) Run(s *session) error {
+	return view(s, s.ScrubObjects, func(out io.Writer, d client.Disks, now time.Time) {
 		show.Say(out, "Every node that answers reads all its files now; `stoker objects` shows how far it is.")
 		show.Disks(out, d, now)
 	})

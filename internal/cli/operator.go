@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,12 +45,8 @@ func (f operatorFlags) cluster() (client.Cluster, error) {
 	if len(f.Endpoint) > 0 {
 		c.Endpoints = f.Endpoint
 	}
-	if token := os.Getenv("STOKER_ADMIN_TOKEN"); token != "" {
-		c.AdminToken = token
-	}
-	if token := os.Getenv("STOKER_WORKER_TOKEN"); token != "" {
-		c.WorkerToken = token
-	}
+	c.AdminToken = cmp.Or(os.Getenv("STOKER_ADMIN_TOKEN"), c.AdminToken)
+	c.WorkerToken = cmp.Or(os.Getenv("STOKER_WORKER_TOKEN"), c.WorkerToken)
 	return c, nil
 }
 
@@ -70,23 +67,28 @@ func (f operatorFlags) path() (string, error) {
 	if f.Operator != "" {
 		return f.Operator, nil
 	}
-	for _, place := range operatorPlaces {
-		_, err := os.Stat(place)
-		if err == nil {
-			return place, nil
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
-			return "", fmt.Errorf("operator file: %w", err)
-		}
+	path, err := firstFile(operatorPlaces)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("operator file: %w", err)
+	case path == "" && len(f.Endpoint) == 0:
+		return "", errors.New("which cluster? Name its operator.toml with --operator or STOKER_OPERATOR; `stoker init` and `stoker dev` write one")
 	}
-	if len(f.Endpoint) > 0 {
-		return "", nil
-	}
-	return "", errors.New("which cluster? Name its operator.toml with --operator or STOKER_OPERATOR; `stoker init` and `stoker dev` write one")
+	return path, nil
 }
 
-// dial makes a client with the operator's token.
-func (f operatorFlags) dial() (*client.Client, error) {
+// firstFile returns the first of the paths that exists, or "".
+func firstFile(paths []string) (string, error) {
+	for _, path := range paths {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			return path, err
+		}
+	}
+	return "", nil
+}
+
+// dial connects with the operator's token. The caller closes the session.
+func (f operatorFlags) dial(s *shell) (*session, error) {
 	c, err := f.cluster()
 	if err != nil {
 		return nil, err
@@ -95,19 +97,18 @@ func (f operatorFlags) dial() (*client.Client, error) {
 		return nil, errors.New("no admin token: it is in operator.toml, or in STOKER_ADMIN_TOKEN")
 	}
 	warnPlain(os.Stderr, c.Endpoints)
-	cluster, err := client.New(c)
+	opened, err := s.open(c)
 	if err != nil {
 		return nil, err
 	}
-	noteSilent(os.Stderr, cluster.Settle(context.Background()))
-	return cluster, nil
+	noteSilent(os.Stderr, opened.api.Settle(context.Background()))
+	return opened, nil
 }
 
 // noteSilent says which nodes are passed over, and why.
 func noteSilent(w io.Writer, wrong map[string]error) {
 	for _, node := range slices.Sorted(maps.Keys(wrong)) {
-		var refused *client.Error
-		if errors.As(wrong[node], &refused) {
+		if refused, ok := errors.AsType[*client.Error](wrong[node]); ok {
 			show.Say(w, "%s is passed over: %s", node, show.Plain(refused.Message))
 		} else {
 			show.Say(w, "%s does not answer: another node is asked", node)
@@ -130,35 +131,66 @@ func warnPlain(w io.Writer, endpoints []string) {
 	}
 }
 
-// adminPatience bounds an operator's question: a person is waiting.
+// adminPatience bounds an operator's request: a person is waiting.
 const adminPatience = 10 * time.Second
 
-// ask dials and puts a question to the cluster, for as long as a person waits.
-func (f operatorFlags) ask(s *shell, question func(context.Context, *client.Operator) error) error {
-	return f.askFor(s, adminPatience, question)
+// session is a shell that is connected to a cluster.
+type session struct {
+	*shell
+	*client.Operator
+	api     *client.Client
+	cluster client.Cluster
+	json    bool // answers are printed as JSON
 }
 
-// askFor is ask with another patience.
-func (f operatorFlags) askFor(s *shell, patience time.Duration, question func(context.Context, *client.Operator) error) error {
-	cluster, err := f.dial()
+// open returns a session with a cluster. The caller closes it.
+func (s *shell) open(c client.Cluster) (*session, error) {
+	api, err := client.New(c)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer cluster.Close()
-	ctx, cancel := context.WithTimeoutCause(s.ctx, patience, fmt.Errorf("no answer within %s; `stoker status` says which nodes are there", show.Age(patience)))
-	defer cancel()
-	return question(ctx, cluster.Operator())
+	return &session{shell: s, Operator: api.Operator(), api: api, cluster: c}, nil
 }
 
-// do has the cluster do something, and then says that it is done. what says what to do about a refusal.
-func (f operatorFlags) do(s *shell, what hints, act func(context.Context, *client.Operator) error, done string, args ...any) error {
-	return f.ask(s, func(ctx context.Context, o *client.Operator) error {
-		if err := act(ctx, o); err != nil {
-			return advise(err, what)
-		}
-		show.Say(s.out, done, args...)
-		return nil
-	})
+// openFile is open for the cluster of an operator.toml, whatever the environment says.
+func (s *shell) openFile(path string) (*session, error) {
+	c, err := loadOperator(path)
+	if err != nil {
+		return nil, err
+	}
+	return s.open(c)
+}
+
+func (s *session) close() { s.api.Close() }
+
+// soon returns the context of one request. Each has its own, so neither a person's time to think nor a list's earlier pages count.
+func (s *session) soon() context.Context { return s.within(adminPatience) }
+
+// within is soon with another timeout.
+func (s *session) within(patience time.Duration) context.Context {
+	ctx, cancel := context.WithTimeoutCause(s.ctx, patience, fmt.Errorf("no answer within %s; `stoker status` says which nodes are there", show.Age(patience)))
+	context.AfterFunc(ctx, cancel) // the deadline releases it
+	return ctx
+}
+
+// done returns a request's error, or says that it succeeded.
+func (s *shell) done(err error, format string, args ...any) error {
+	if err == nil {
+		show.Say(s.out, format, args...)
+	}
+	return err
+}
+
+// answer returns a request's error, or prints its answer: as JSON, or for people by tell.
+func (s *session) answer(v any, err error, tell func()) error {
+	switch {
+	case err != nil:
+		return err
+	case s.json:
+		return s.printJSON(v)
+	}
+	tell()
+	return nil
 }
 
 // viewFlags are those of a command that shows what a cluster says.
@@ -167,24 +199,29 @@ type viewFlags struct {
 	JSON bool `name:"json" help:"Print JSON."`
 }
 
-// view puts a question to the cluster and shows the answer: as people read it, or as JSON. what says what to do about a refusal.
-func view[T any](s *shell, f viewFlags, what hints, question func(*client.Operator, context.Context) (T, error), tell func(io.Writer, T, time.Time)) error {
-	return f.ask(s, func(ctx context.Context, o *client.Operator) error {
-		answer, err := question(o, ctx)
-		switch {
-		case err != nil:
-			return advise(err, what)
-		case f.JSON:
-			return s.printJSON(answer)
-		}
-		tell(s.out, answer, s.now())
-		return nil
-	})
+func (f viewFlags) wantsJSON() bool { return f.JSON }
+
+// view sends a request without arguments and prints its answer.
+func view[T any](s *session, request func(context.Context) (T, error), tell func(io.Writer, T, time.Time)) error {
+	v, err := request(s.soon())
+	return s.answer(v, err, func() { tell(s.out, v, s.now()) })
 }
 
-// about is a question about one thing, for [view].
-func about[T any](name string, question func(*client.Operator, context.Context, string) (T, error)) func(*client.Operator, context.Context) (T, error) {
-	return func(o *client.Operator, ctx context.Context) (T, error) { return question(o, ctx, name) }
+// gather reads a list's pages until it has limit rows (0: all), and reports whether there are more.
+func gather[T any](limit int, page func(cursor string) (rows []T, next string, err error)) (all []T, more bool, err error) {
+	all = []T{} // in JSON an empty list is not null
+	for cursor := ""; ; {
+		rows, next, err := page(cursor)
+		all, cursor = append(all, rows...), next
+		switch {
+		case err != nil:
+			return nil, false, err
+		case limit > 0 && len(all) >= limit:
+			return all[:limit], next != "" || len(all) > limit, nil
+		case next == "":
+			return all, false, nil
+		}
+	}
 }
 
 // dialPatience is how long one node is waited for, of which there are others.

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"context"
-
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
 )
@@ -24,82 +22,52 @@ func (*paymentsCommand) Help() string {
 }
 
 type paymentsList struct {
-	operatorFlags
+	viewFlags
 	User   string `complete:"user" help:"Only this user's."`
 	Open   bool   `help:"Only those that are not booked, and events that nobody here understood."`
 	Cursor string `metavar:"CURSOR" help:"Go on where an earlier list ended."`
 	Limit  int    `default:"50" help:"At most so many; 50 is the most."`
-	JSON   bool   `name:"json" help:"Print JSON."`
 }
 
 type paymentsMend struct {
-	operatorFlags
+	viewFlags
 	Provider string `arg:"" enum:"stripe,revenuecat" help:"stripe or revenuecat."`
 	Payment  string `arg:"" help:"Its id there."`
 	User     string `complete:"user" help:"Whose it is."`
 	Product  string `help:"What it is for, as the configuration names it."`
-	JSON     bool   `name:"json" help:"Print JSON."`
 }
 
 type paymentsReconcile struct {
-	operatorFlags
+	viewFlags
 	Since string `default:"7d" help:"How far back; Stripe has 30 days."`
-	JSON  bool   `name:"json" help:"Print JSON."`
 }
 
 // Run lists.
-func (c *paymentsList) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		page, err := o.Payments(ctx, c.User, c.Open, c.Cursor, c.Limit)
-		switch {
-		case err != nil:
-			return advise(err, nil)
-		case c.JSON:
-			return s.printJSON(page)
-		}
-		show.Payments(s.out, page, c.Open, s.now())
-		return nil
-	})
+func (c *paymentsList) Run(s *session) error {
+	page, err := s.Payments(s.soon(), c.User, c.Open, c.Cursor, c.Limit)
+	return s.answer(page, err, func() { show.Payments(s.out, page, c.Open, s.now()) })
 }
 
 // Run books one.
-func (c *paymentsMend) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		p, err := o.MendPayment(ctx, c.Provider, c.Payment, client.PaymentMend{UserID: c.User, Product: c.Product})
-		switch {
-		case err != nil:
-			return advise(err, hints{codeNotFound: "`stoker payments --open` lists those that are not booked"})
-		case c.JSON:
-			return s.printJSON(p)
-		}
-		show.Payment(s.out, p)
-		return nil
-	})
+func (c *paymentsMend) Run(s *session) error {
+	p, err := s.MendPayment(s.soon(), c.Provider, c.Payment, client.PaymentMend{UserID: c.User, Product: c.Product})
+	err = advise(err, hints{codeNotFound: "`stoker payments --open` lists those that are not booked"})
+	return s.answer(p, err, func() { show.Payment(s.out, p) })
 }
 
 // Run asks Stripe, page by page.
-func (c *paymentsReconcile) Run(s *shell) error {
+func (c *paymentsReconcile) Run(s *session) error {
 	since, err := sinceOf(c.Since, s.now())
 	if err != nil {
 		return err
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		var all client.Reconciled
-		for in := (client.ReconcileRequest{Since: since}); ; {
-			page, err := o.Reconcile(ctx, in)
-			if err != nil {
-				return advise(err, nil)
-			}
-			all.Events += page.Events
-			all.Booked, all.Open = append(all.Booked, page.Booked...), append(all.Open, page.Open...)
-			if in.After = page.After; in.After == "" {
-				break
-			}
+	var all client.Reconciled
+	for in := (client.ReconcileRequest{Since: since}); ; {
+		page, err := s.Reconcile(s.soon(), in)
+		all.Events += page.Events
+		all.Booked, all.Open = append(all.Booked, page.Booked...), append(all.Open, page.Open...)
+		if in.After = page.After; err != nil || in.After == "" {
+			return s.answer(all, err, func() { show.Reconciled(s.out, all, s.now()) })
 		}
-		if c.JSON {
-			return s.printJSON(all)
-		}
-		show.Reconciled(s.out, all, s.now())
-		return nil
-	})
+	}
 }

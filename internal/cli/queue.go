@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,39 +37,16 @@ type queueShow struct {
 }
 
 // Run shows it once, or until Ctrl-C.
-func (c *queueShow) Run(s *shell) error {
-	if !c.Watch {
-		return c.once(s)
+func (c *queueShow) Run(s *session) error {
+	s.json = c.JSON
+	draw := func(_ context.Context, w io.Writer) error {
+		now, err := s.Queue(s.soon())
+		return s.answer(now, advise(err, nil), func() { show.Queue(w, now) })
 	}
-	cluster, err := c.dial() // once: a file that is edited meanwhile changes nothing
-	if err != nil {
-		return err
+	if c.Watch {
+		return s.refresh(draw)
 	}
-	defer cluster.Close()
-	return s.refresh(func(ctx context.Context, w io.Writer) error {
-		ctx, cancel := context.WithTimeout(ctx, adminPatience)
-		defer cancel()
-		now, err := cluster.Operator().Queue(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		show.Queue(w, now)
-		return nil
-	})
-}
-
-func (c *queueShow) once(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		now, err := o.Queue(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		if c.JSON {
-			return s.printJSON(now)
-		}
-		show.Queue(s.out, now)
-		return nil
-	})
+	return draw(s.ctx, s.out)
 }
 
 // purgePatience bounds each part of a purge: a node of an older version does all of it in one.
@@ -103,124 +81,80 @@ func (*queuePurge) Help() string {
 var knownPresets = hints{codeNoPreset: "`stoker queue` and `stoker worker list` show the presets in use"}
 
 // Run pauses.
-func (c *queuePause) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		paused, err := o.Pause(ctx, c.Preset)
-		if err != nil {
-			return advise(err, knownPresets)
-		}
-		s.printf("%s\n", show.Paused(paused))
-		return nil
-	})
+func (c *queuePause) Run(s *session) error {
+	paused, err := s.Pause(s.soon(), c.Preset)
+	return s.done(advise(err, knownPresets), "%s", show.Paused(paused))
 }
 
 // Run resumes. What else is paused it says, since that is why nothing may happen.
-func (c *queueResume) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		paused, err := o.Resume(ctx, c.Preset)
-		if err != nil {
-			return advise(err, knownPresets)
-		}
-		s.printf("%s\n", show.Paused(paused))
-		return nil
-	})
+func (c *queueResume) Run(s *session) error {
+	paused, err := s.Resume(s.soon(), c.Preset)
+	return s.done(advise(err, knownPresets), "%s", show.Paused(paused))
 }
 
 // Run purges, or says what it would.
-func (c *queuePurge) Run(s *shell) error {
-	if c.User != "" {
-		if err := userID(c.User); err != nil {
-			return err
-		}
+func (c *queuePurge) Run(s *session) error {
+	if err := userID(c.User); c.User != "" && err != nil {
+		return err
 	}
 	purge := show.Purge{Preset: c.Preset, User: c.User}
 	if !c.Yes {
 		return c.preview(s, purge)
 	}
-	cluster, err := c.dial()
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	line, done := s.progressLine()
-	defer done()
 	for jobs := 0; ; {
-		part, err := c.part(s.ctx, cluster.Operator())
+		part, err := s.PurgePart(s.within(purgePatience), c.Preset, c.User)
 		jobs += part.CanceledJobs
-		if err != nil {
-			done()
-			if jobs > 0 {
-				s.notef("%s\n", purge.Broken(jobs))
-			}
-			return advise(err, knownPresets)
+		s.progressf("")
+		if err != nil && jobs > 0 {
+			s.notef("%s canceled and refunded before this; the same command cancels the rest.\n", show.Count(jobs, "job"))
 		}
-		if !part.More {
-			done()
-			purge.Done(s.out, jobs)
-			return nil
+		if err != nil || !part.More {
+			return s.answer(jobs, advise(err, knownPresets), func() { purge.Done(s.out, jobs) })
 		}
-		line(purge.Progress(jobs, part.WaitingItems))
+		s.progressf("%s canceled, %s to go", show.Count(jobs, "job"), show.Count(part.WaitingItems, "waiting picture"))
 	}
-}
-
-func (c *queuePurge) part(ctx context.Context, o *client.Operator) (client.Purged, error) {
-	ctx, cancel := context.WithTimeout(ctx, purgePatience)
-	defer cancel()
-	return o.PurgePart(ctx, c.Preset, c.User)
 }
 
 // preview looks at the queue, and at the user if one is named.
-func (c *queuePurge) preview(s *shell, purge show.Purge) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		now, err := o.Queue(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		open := 0
-		if c.User != "" {
-			account, err := o.User(ctx, c.User)
-			if err != nil {
-				return advise(err, knownUsers)
-			}
-			open = account.ConcurrentJobs
-		}
-		purge.Preview(s.out, now, open)
-		return nil
-	})
+func (c *queuePurge) preview(s *session, purge show.Purge) error {
+	now, err := s.Queue(s.soon())
+	var account client.Account
+	if err == nil && c.User != "" {
+		account, err = s.User(s.soon(), c.User)
+	}
+	return s.answer(now, advise(err, knownUsers), func() { purge.Preview(s.out, now, account.ConcurrentJobs) })
 }
 
 type queueDead struct {
-	operatorFlags
-	Limit int  `default:"50" metavar:"N" help:"How many at most (${default})."`
-	JSON  bool `name:"json" help:"Print JSON."`
+	viewFlags
+	Limit int `default:"50" metavar:"N" help:"How many at most (${default})."`
 }
 
-type queueKick struct {
+// deadItems names a job's dead items, or one of them.
+type deadItems struct {
 	operatorFlags
 	Job string `arg:"" complete:"dead" help:"Job id, j_…"`
 	Idx *int   `arg:"" optional:"" help:"Item, from 0 (all dead ones of the job)."`
 }
 
-type queueDrop struct {
-	operatorFlags
-	Job string `arg:"" complete:"dead" help:"Job id, j_…"`
-	Idx *int   `arg:"" optional:"" help:"Item, from 0 (all dead ones of the job)."`
+func (c deadItems) check() error {
+	if c.Idx != nil && *c.Idx < 0 {
+		return errors.New("IDX: items count from 0; leave it away for all dead items of the job")
+	}
+	return nil
 }
+
+// idx is the item as package client takes it: -1 for all.
+func (c deadItems) idx() int { return *cmp.Or(c.Idx, new(-1)) }
+
+type queueKick struct{ deadItems }
+type queueDrop struct{ deadItems }
 
 // Run forgets them.
-func (c *queueDrop) Run(s *shell) error {
-	idx := -1
-	if c.Idx != nil {
-		idx = max(*c.Idx, 0)
-	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		items, err := o.Drop(ctx, c.Job, idx)
-		if err != nil {
-			return advise(err, hints{codeNotFound: "`stoker queue dead` lists what can be dropped"})
-		}
-		show.Say(s.out, "%d dead pictures of %s are forgotten. They were refunded when they died.", items, c.Job)
-		return nil
-	})
+func (c *queueDrop) Run(s *session) error {
+	items, err := s.Drop(s.soon(), c.Job, c.idx())
+	err = advise(err, hints{codeNotFound: "`stoker queue dead` lists what can be dropped"})
+	return s.done(err, "%d dead pictures of %s are forgotten. They were refunded when they died.", items, c.Job)
 }
 
 // Help shows how to call it.
@@ -232,55 +166,29 @@ func (*queueKick) Help() string {
 }
 
 // Run lists them, page by page, up to the limit.
-func (c *queueDead) Run(s *shell) error {
+func (c *queueDead) Run(s *session) error {
 	if c.Limit < 1 {
 		return errors.New("--limit: give 1 or more")
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		all := client.DeadPage{Dead: []client.DeadItem{}}
-		for {
-			page, err := o.Dead(ctx, all.NextCursor)
-			if err != nil {
-				return advise(err, nil)
-			}
-			all.Dead, all.NextCursor = append(all.Dead, page.Dead...), page.NextCursor
-			if all.NextCursor == "" || len(all.Dead) >= c.Limit {
-				break
-			}
-		}
-		more := all.NextCursor != "" || len(all.Dead) > c.Limit
-		all.Dead = all.Dead[:min(len(all.Dead), c.Limit)]
-		if c.JSON {
-			return s.printJSON(struct {
-				Dead []client.DeadItem `json:"dead"`
-				More bool              `json:"more"`
-			}{all.Dead, more})
-		}
-		show.DeadItems(s.out, all.Dead, more, s.now())
-		return nil
+	dead, more, err := gather(c.Limit, func(cursor string) ([]client.DeadItem, string, error) {
+		page, err := s.Dead(s.soon(), cursor)
+		return page.Dead, page.NextCursor, err
 	})
+	return s.answer(map[string]any{"dead": dead, "more": more}, err, func() { show.DeadItems(s.out, dead, more, s.now()) })
 }
 
 // Run tries again.
-func (c *queueKick) Run(s *shell) error {
-	idx, what := -1, "The dead items of "+c.Job+" are"
+func (c *queueKick) Run(s *session) error {
+	what := "The dead items of " + c.Job + " are"
 	if c.Idx != nil {
-		if idx = *c.Idx; idx < 0 {
-			return errors.New("IDX: items count from 0; leave it away for all dead items of the job")
-		}
-		what = fmt.Sprintf("Item %d of %s is", idx, c.Job)
+		what = fmt.Sprintf("Item %d of %s is", *c.Idx, c.Job)
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		job, err := o.Kick(ctx, c.Job, idx)
-		if err != nil {
-			return advise(err, hints{
-				codeNotFound:           "`stoker queue dead` lists what can be kicked",
-				client.CodeJobNotFound: "`stoker queue dead` lists what can be kicked",
-				client.CodeNoCredits:   "`stoker user grant USER CREDITS --reason TEXT` pays for the new job",
-				client.CodeConcurrency: "kick it when one of the user's jobs has ended",
-			})
-		}
-		s.printf("%s tried again in the new job %s: `stoker job why %[2]s` follows it.\n", what, job)
-		return nil
+	job, err := s.Kick(s.soon(), c.Job, c.idx())
+	err = advise(err, hints{
+		codeNotFound:           "`stoker queue dead` lists what can be kicked",
+		client.CodeJobNotFound: "`stoker queue dead` lists what can be kicked",
+		client.CodeNoCredits:   "`stoker user grant USER CREDITS --reason TEXT` pays for the new job",
+		client.CodeConcurrency: "kick it when one of the user's jobs has ended",
 	})
+	return s.done(err, "%s tried again in the new job %s: `stoker job why %[2]s` follows it.", what, job)
 }

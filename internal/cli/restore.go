@@ -2,9 +2,7 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/akfldk1028/stoker/internal/config"
 	"github.com/akfldk1028/stoker/internal/setup"
@@ -55,26 +53,14 @@ func (c *restoreCommand) Run(s *shell) error {
 	if err != nil {
 		return err
 	}
-	plan := setup.Plan{Out: c.Out, Force: c.Force, SealKeys: sealKeys, Data: c.Force}
-	for _, text := range c.Node {
-		n, err := setup.ParseNode(text)
-		if err != nil {
-			return err
-		}
-		plan.Nodes = append(plan.Nodes, n)
-	}
-	f, err := os.Open(c.File)
+	nodes, err := parseNodes(c.Node)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	if _, err := s.hooks.Archives.Verify(f); err != nil { // before anything is written
-		return fmt.Errorf("%s is not good: %w", c.File, err)
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
+	if _, err := s.hooks.Archives.Verify(c.File); err != nil { // before anything is written
 		return err
 	}
-	made, err := setup.Found(plan)
+	made, err := setup.Found(setup.Plan{Nodes: nodes, Out: c.Out, Force: c.Force, SealKeys: sealKeys, Data: c.Force})
 	if err != nil {
 		return err
 	}
@@ -86,7 +72,7 @@ func (c *restoreCommand) Run(s *shell) error {
 		}
 		order.Nodes = append(order.Nodes, conf)
 	}
-	reborn, err := s.hooks.Archives.Restore(f, order)
+	reborn, err := s.hooks.Archives.Restore(c.File, order)
 	if err != nil {
 		return fmt.Errorf("%s was not restored: %w\nThe folders in %s have configuration and keys, and no data: --force writes them anew", c.File, err, made.Out)
 	}
@@ -106,13 +92,7 @@ func (c *restoreCommand) report(s *shell, made setup.Cluster, r Reborn) {
 	}
 	show.Say(s.out, "Next:\n\n1. See to it that no node of the old cluster ever starts again: clients must not find both.\n"+
 		"2. Copy each node's whole folder, data included, to its machine:")
-	for _, n := range made.Nodes {
-		s.printf("     scp -r stoker %s %s:\n", filepath.Join(made.Out, n.ID), n.Host)
-	}
-	s.printf("3. Start all of them:\n")
-	for _, n := range made.Nodes {
-		s.printf("     ./stoker serve --config %s/stoker.toml\n", n.ID)
-	}
+	copyAndStart(s, made, "3. Start all of them:")
 	show.Say(s.out, "4. %s has new tokens:\n     stoker status --operator %[1]s\n     stoker backup list --operator %[1]s", made.Operator)
 	c.reportTokens(s, r.Tokens)
 }

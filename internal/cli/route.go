@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,9 +51,7 @@ func (c *routeCommand) Run(s *shell) error {
 	if err != nil {
 		return err
 	}
-	if c.Listen != "" {
-		conf.Listen = c.Listen
-	}
+	conf.Listen = cmp.Or(c.Listen, conf.Listen)
 	log := slog.New(slog.NewTextHandler(s.err, nil))
 	r := route.New(conf, log)
 	defer r.Close()

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os/signal"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -115,11 +117,36 @@ func (s *shell) printf(format string, args ...any) { fmt.Fprintf(s.out, format, 
 
 // printJSON is what --json prints: the wire's names, indented.
 func (s *shell) printJSON(v any) error {
-	text, err := json.MarshalIndent(v, "", "  ")
+	e := json.NewEncoder(s.out)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// prompt asks the person at the terminal and returns the answer; "" if the input ends.
+func (s *shell) prompt(format string, args ...any) string {
+	s.notef(format, args...)
+	line, err := bufio.NewReader(s.in).ReadString('\n')
 	if err != nil {
-		return err
+		return ""
 	}
-	s.printf("%s\n", text)
+	return strings.TrimSpace(line)
+}
+
+// agrees asks a question to which "y" is enough.
+func (s *shell) agrees(question string) bool {
+	answer := strings.ToLower(s.prompt("%s [y/N] ", question))
+	return answer == "y" || answer == "yes"
+}
+
+// confirm asks before what cannot be undone, unless --yes was given. Without a terminal it refuses.
+func (s *shell) confirm(yes bool, question string, args ...any) error {
+	switch {
+	case yes:
+	case !show.Terminal(s.in):
+		return errors.New("nothing was changed: --yes goes on without asking")
+	case s.prompt(question+" Type yes: ", args...) != "yes":
+		return errors.New("nothing was changed")
+	}
 	return nil
 }
 
@@ -150,11 +177,10 @@ func run(s *shell, args []string) int {
 		Err:      s.err,
 	}
 	err := s.line.Execute(s.ctx, args)
-	var usage *table.Usage
-	switch {
+	switch usage, wrong := errors.AsType[*table.Usage](err); {
 	case err == nil:
 		return 0
-	case errors.As(err, &usage):
+	case wrong:
 		s.notef("%s\n", show.Wrap(s.err, fmt.Sprintf("stoker: %v\n%s --help says more.", err, usage.Command)))
 		return exitUsage
 	}
@@ -166,6 +192,12 @@ func run(s *shell, args []string) int {
 var errNoNodes = errors.New("nodes run on Linux and macOS, and on Windows in WSL. Every command that speaks to a cluster works here: " +
 	"--operator names the cluster's operator.toml")
 
+// operatorCommand is a command that speaks to a cluster. It has its dial from [operatorFlags].
+type operatorCommand interface {
+	dial(*shell) (*session, error)
+	Run(*session) error
+}
+
 // run runs a command, ours or one of [Hooks].
 func (s *shell) run(command any) error {
 	switch command.(type) {
@@ -174,7 +206,23 @@ func (s *shell) run(command any) error {
 			return errNoNodes
 		}
 	}
+	// What is wrong with the arguments is said before a cluster is looked for.
+	if c, ok := command.(interface{ check() error }); ok {
+		if err := c.check(); err != nil {
+			return err
+		}
+	}
 	switch c := command.(type) {
+	case operatorCommand:
+		session, err := c.dial(s)
+		if err != nil {
+			return err
+		}
+		defer session.close()
+		if f, ok := command.(interface{ wantsJSON() bool }); ok {
+			session.json = f.wantsJSON()
+		}
+		return advise(c.Run(session), nil)
 	case interface{ Run(*shell) error }:
 		return c.Run(s)
 	case interface {

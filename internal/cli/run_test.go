@@ -123,8 +123,11 @@ func TestServe_HasAFlagForEveryKey(t *testing.T) {
 			keys = append(keys, key+"_"+table.Field(k).Tag.Get("toml"))
 		}
 	}
-	for i, f := 0, reflect.TypeFor[serveFlags](); i < f.NumField(); i++ {
-		flags = append(flags, strings.ReplaceAll(f.Field(i).Tag.Get("name"), "-", "_"))
+	for _, f := range new(serveCommand).Flags() {
+		flags = append(flags, strings.ReplaceAll(f.Name, "-", "_"))
+		if f.Tag.Get("help") == "" {
+			t.Errorf("--%s has no help", f.Name)
+		}
 	}
 	if !slices.Equal(keys, flags) {
 		t.Errorf("keys  %v\nflags %v", keys, flags)
@@ -161,4 +164,23 @@ func TestOperator_FileEnvironmentFlags(t *testing.T) {
 	if code, _, err := command(t, Hooks{}, "worker", "--presets", "garden"); code != exitFailed || !strings.Contains(err, "interior, seller") {
 		t.Errorf("unknown preset: exit %d, %s", code, err)
 	}
+}
+
+// A command whose Run takes a session, and that has no operatorFlags, would compile and run nothing.
+func TestRun_EveryCommandRuns(t *testing.T) {
+	var look func(reflect.Type)
+	look = func(of reflect.Type) {
+		switch reflect.New(of).Interface().(type) {
+		case operatorCommand, interface{ Run(*shell) error }:
+			return
+		}
+		for field := range of.Fields() {
+			if _, ok := field.Tag.Lookup("cmd"); !ok {
+				t.Fatalf("%s runs nothing", of)
+			}
+			look(field.Type)
+		}
+	}
+	look(reflect.TypeFor[commands]())
+	look(reflect.TypeFor[lastCommands]())
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
 	"github.com/akfldk1028/stoker/internal/textfile"
 )
@@ -68,16 +66,11 @@ type secretRollJWT struct {
 	DropOld bool `help:"After a leak: older keys verify no more, and everybody signs in again."`
 }
 
-// knownSecrets is what to do about a secret that is none.
-var knownSecrets = hints{codeNotFound: "`stoker secret` lists the names"}
-
 // Run lists.
-func (c *secretList) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Secrets, show.Secrets)
-}
+func (c *secretList) Run(s *session) error { return view(s, s.Secrets, show.Secrets) }
 
 // Run puts.
-func (c *secretPut) Run(s *shell) error {
+func (c *secretPut) Run(s *session) error {
 	if c.Expires < 0 || c.Expires%time.Second != 0 {
 		return errors.New("--expires takes whole seconds from now, as in 744h")
 	}
@@ -85,25 +78,23 @@ func (c *secretPut) Run(s *shell) error {
 	if err != nil {
 		return err
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		use, replaced, err := o.PutSecret(ctx, c.Name, value, c.Expires)
-		if err != nil {
-			return advise(err, nil)
-		}
-		done := "is kept"
-		if replaced {
-			done = "is replaced; the old value is good for nothing any more"
-		}
-		s.printf("%s %s.\n", c.Name, done)
-		if use == "" {
-			show.Say(s.err, "No part of the cluster uses a secret of this name; docs/security.md lists those that are used.")
-		}
-		return nil
-	})
+	use, replaced, err := s.PutSecret(s.soon(), c.Name, value, c.Expires)
+	if err != nil {
+		return err
+	}
+	done := "is kept"
+	if replaced {
+		done = "is replaced; the old value is good for nothing any more"
+	}
+	s.printf("%s %s.\n", c.Name, done)
+	if use == "" {
+		show.Say(s.err, "No part of the cluster uses a secret of this name; docs/security.md lists those that are used.")
+	}
+	return nil
 }
 
 // value reads what is to be kept.
-func (c *secretPut) value(s *shell) (string, error) {
+func (c *secretPut) value(s *session) (string, error) {
 	var text []byte
 	var err error
 	switch in := int(os.Stdin.Fd()); {
@@ -130,40 +121,26 @@ func (c *secretPut) value(s *shell) (string, error) {
 }
 
 // Run deletes.
-func (c *secretDelete) Run(s *shell) error {
-	return c.do(s, knownSecrets, func(ctx context.Context, o *client.Operator) error { return o.DeleteSecret(ctx, c.Name) },
-		"%s is forgotten.", c.Name)
+func (c *secretDelete) Run(s *session) error {
+	err := advise(s.DeleteSecret(s.soon(), c.Name), hints{codeNotFound: "`stoker secret` lists the names"})
+	return s.done(err, "%s is forgotten.", c.Name)
 }
 
 // Run seals everything anew.
-func (c *secretRekey) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		key, n, err := o.Rekey(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		if n == 0 {
-			s.printf("All secrets are under key %s already.\n", key)
-		} else {
-			s.printf("%s went under key %s.\n", show.Count(n, "secret"), key)
-		}
-		s.printf("Older lines can be taken out of the seal_key files.\n")
-		return nil
-	})
+func (c *secretRekey) Run(s *session) error {
+	const next = "\nOlder lines can be taken out of the seal_key files."
+	key, n, err := s.Rekey(s.soon())
+	if n == 0 {
+		return s.done(err, "All secrets are under key %s already."+next, key)
+	}
+	return s.done(err, "%s went under key %s."+next, show.Count(n, "secret"), key)
 }
 
 // Run rolls the key.
-func (c *secretRollJWT) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		n, err := o.RollJWT(ctx, c.DropOld)
-		if err != nil {
-			return advise(err, nil)
-		}
-		if c.DropOld {
-			s.printf("A new key signs, and no other verifies: everybody signs in again.\n")
-		} else {
-			show.Say(s.out, "A new key signs; %d verify. The older ones go when the last token they signed has expired.", n)
-		}
-		return nil
-	})
+func (c *secretRollJWT) Run(s *session) error {
+	n, err := s.RollJWT(s.soon(), c.DropOld)
+	if c.DropOld {
+		return s.done(err, "A new key signs, and no other verifies: everybody signs in again.")
+	}
+	return s.done(err, "A new key signs; %d verify. The older ones go when the last token they signed has expired.", n)
 }

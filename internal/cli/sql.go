@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/peterh/liner"
-	"golang.org/x/term"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/sql"
@@ -47,29 +46,16 @@ The tables are the replicated state itself, as of one moment that has seen every
 }
 
 // Run asks what was given, or opens the shell.
-func (c *sqlCommand) Run(s *shell) error {
-	given := 0
-	for _, some := range []bool{c.Statement != "", c.File != "", c.Shell} {
-		if some {
-			given++
-		}
-	}
-	terminal := false
-	if f, ok := s.in.(*os.File); ok {
-		terminal = term.IsTerminal(int(f.Fd()))
-	}
-	if given > 1 {
+func (c *sqlCommand) Run(s *session) error {
+	terminal := show.Terminal(s.in)
+	given := c.Statement != "" || c.File != ""
+	if c.Statement != "" && c.File != "" || given && c.Shell {
 		return errors.New("sql: one of a statement, --file and --shell")
 	}
-	if given == 0 && terminal {
+	if !given && !c.Shell && terminal {
 		return errors.New(`sql: what is to be asked? stoker sql "SELECT * FROM users LIMIT 5", or --file, or --shell`)
 	}
-	cluster, err := c.dial()
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	console := &sqlConsole{shell: s, ask: c, operator: cluster.Operator(), mode: c.mode(), stale: c.Stale}
+	console := &sqlConsole{session: s, mode: c.mode(), query: client.SQLQuery{Timeout: c.Timeout, MaxRows: c.Limit, Stale: c.Stale}}
 	switch {
 	case c.Statement != "":
 		return console.script(c.Statement)
@@ -78,7 +64,7 @@ func (c *sqlCommand) Run(s *shell) error {
 		if err != nil {
 			return fmt.Errorf("sql: %w", err)
 		}
-		return console.script(text)
+		return console.script(string(text))
 	case terminal:
 		return console.converse()
 	}
@@ -96,26 +82,22 @@ func (c *sqlCommand) mode() sql.Mode {
 }
 
 // read reads a file; - is the standard input.
-func (s *shell) read(path string) (string, error) {
-	var text []byte
-	var err error
-	if path == "-" {
-		if text, err = io.ReadAll(s.in); err == nil {
-			text, err = textfile.Decode(text)
-		}
-	} else {
-		text, err = textfile.Read(path)
+func (s *shell) read(path string) ([]byte, error) {
+	if path != "-" {
+		return textfile.Read(path)
 	}
-	return string(text), err
+	text, err := io.ReadAll(s.in)
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(text)
 }
 
 // sqlConsole asks statements and shows their answers.
 type sqlConsole struct {
-	*shell
-	ask      *sqlCommand
-	operator *client.Operator
-	mode     sql.Mode
-	stale    bool
+	*session
+	query client.SQLQuery // the options of every statement
+	mode  sql.Mode
 }
 
 // script asks all statements of a text, and stops at the first that fails.
@@ -155,11 +137,9 @@ func (c *sqlConsole) show(ctx context.Context, statement string) error {
 }
 
 func (c *sqlConsole) open(ctx context.Context, statement string) (*client.SQLRows, error) {
-	rows, err := c.operator.SQL(ctx, client.SQLQuery{SQL: statement, Timeout: c.ask.Timeout, MaxRows: c.ask.Limit, Stale: c.stale})
-	if err != nil {
-		return nil, sqlAdvice(err)
-	}
-	return rows, nil
+	c.query.SQL = statement
+	rows, err := c.SQL(ctx, c.query)
+	return rows, sqlAdvice(err)
 }
 
 // sqlAdvice leaves of a refusal what whoever wrote the statement needs.
@@ -279,10 +259,15 @@ func (c *sqlConsole) command(ctx context.Context, words []string) (end bool, err
 		return true, nil
 	case ".help":
 		c.printf("%s", shellHelp)
-	case ".tables":
-		return false, c.schema(ctx, func(w io.Writer, s sql.Schema) error { return s.Tables(w) })
-	case ".schema":
-		return false, c.schema(ctx, func(w io.Writer, s sql.Schema) error { return s.Print(w, argument) })
+	case ".tables", ".schema":
+		s, err := c.schema(ctx)
+		if err != nil {
+			return false, err
+		}
+		if words[0] == ".schema" {
+			return false, s.Print(c.out, argument)
+		}
+		s.Tables(c.out)
 	case ".mode":
 		switch {
 		case argument == "":
@@ -296,7 +281,7 @@ func (c *sqlConsole) command(ctx context.Context, words []string) (end bool, err
 		if argument != "on" && argument != "off" {
 			return false, errors.New(".stale on, or .stale off")
 		}
-		c.stale = argument == "on"
+		c.query.Stale = argument == "on"
 	case ".read":
 		text, err := textfile.Read(argument)
 		if err != nil {
@@ -309,31 +294,25 @@ func (c *sqlConsole) command(ctx context.Context, words []string) (end bool, err
 	return false, nil
 }
 
-func (c *sqlConsole) schema(ctx context.Context, print func(io.Writer, sql.Schema) error) error {
+func (c *sqlConsole) schema(ctx context.Context) (sql.Schema, error) {
 	rows, err := c.open(ctx, sql.SchemaStatement)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer rows.Close()
 	s, err := sql.ReadSchema(rows)
-	if err != nil {
-		return sqlAdvice(err)
-	}
-	return print(c.out, s)
+	return s, sqlAdvice(err)
 }
 
 // words are what Tab completes; none if the cluster cannot be asked now.
 func (c *sqlConsole) words() []string {
 	words := []string{".tables", ".schema", ".mode", ".stale", ".read", ".help", ".quit",
 		"SELECT", "FROM", "WHERE", "GROUP BY", "ORDER BY", "LIMIT", "JOIN", "LEFT JOIN", "count(*)", "DISTINCT", "EXPLAIN QUERY PLAN"}
-	known := c.schema(c.ctx, func(_ io.Writer, s sql.Schema) error {
-		words = append(words, s.Words()...)
-		return nil
-	})
-	if known != nil {
-		c.notef("%v\n", known)
+	s, err := c.schema(c.ctx)
+	if err != nil {
+		c.notef("%v\n", err)
 	}
-	return words
+	return append(words, s.Words()...)
 }
 
 // complete finishes the word before the cursor.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"golang.org/x/term"
+	"golang.org/x/time/rate"
 
 	"github.com/akfldk1028/stoker/internal/cli/sql"
 	"github.com/akfldk1028/stoker/internal/show"
@@ -29,23 +29,20 @@ no tokens, and it is no backup: "stoker backup" makes what a cluster can be rest
 }
 
 // Run streams the tables into the file.
-func (c *exportCommand) Run(s *shell) error {
+func (c *exportCommand) Run(s *session) error {
 	if _, err := os.Lstat(c.SQLite); err == nil && !c.Force {
-		return fmt.Errorf("export: %s: %w", c.SQLite, sql.ErrExists) // before anything is asked for
+		return fmt.Errorf("export: %s: the file exists; --force replaces it", c.SQLite) // before anything is asked for
 	}
-	cluster, err := c.dial()
+	export, err := s.SQLExport(s.ctx, c.Stale)
 	if err != nil {
 		return err
 	}
-	defer cluster.Close()
-	export, err := cluster.Operator().SQLExport(s.ctx, c.Stale)
-	if err != nil {
-		return advise(err, nil)
-	}
 	defer export.Close()
-	seen, done := s.rowsSeen(time.Now)
-	err = sql.Save(s.ctx, c.SQLite, c.Force, export, seen)
-	done()
+	often := rate.Sometimes{Interval: 200 * time.Millisecond}
+	err = sql.Save(s.ctx, c.SQLite, c.Force, export, func(table string, rows int) {
+		often.Do(func() { s.progressf("%s: %s", show.Plain(table), show.Count(rows, "row")) })
+	})
+	s.progressf("")
 	if err != nil {
 		return fmt.Errorf("export: %w", err)
 	}
@@ -53,25 +50,9 @@ func (c *exportCommand) Run(s *shell) error {
 	return nil
 }
 
-// rowsSeen shows on a terminal which table is coming, a few times a second.
-func (s *shell) rowsSeen(now func() time.Time) (seen func(table string, rows int), done func()) {
-	line, done := s.progressLine()
-	last := time.Time{}
-	seen = func(table string, rows int) {
-		if now().Sub(last) < 200*time.Millisecond {
-			return
-		}
-		last = now()
-		line(fmt.Sprintf("%s: %s", show.Plain(table), show.Count(rows, "row")))
+// progressf shows on a terminal how far something is, in one line that each call writes anew.
+func (s *shell) progressf(format string, args ...any) {
+	if show.Terminal(s.err) {
+		s.notef("\r\x1b[K"+format, args...)
 	}
-	return seen, done
-}
-
-// progressLine shows on a terminal how far something is, in one line that each call writes anew and done clears.
-func (s *shell) progressLine() (write func(text string), done func()) {
-	f, ok := s.err.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) {
-		return func(string) {}, func() {}
-	}
-	return func(text string) { fmt.Fprint(f, "\r\x1b[K"+text) }, func() { fmt.Fprint(f, "\r\x1b[K") }
 }

@@ -6,13 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/term"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
@@ -32,7 +29,7 @@ func (*statusCommand) Help() string {
 
 // Run asks all nodes.
 func (c *statusCommand) Run(s *shell) error {
-	now, silent, err := c.view(s.ctx)
+	now, silent, err := c.status(s.ctx)
 	if err != nil {
 		return advise(err, nil)
 	}
@@ -54,16 +51,25 @@ func (c *statusCommand) Run(s *shell) error {
 // statusPatience is how long a node is waited for that others can speak for.
 const statusPatience = 3 * time.Second
 
-// view asks every node at once and takes the word of one that knows a leader, the newest: one that hangs or is cut off does not speak for
+func (f operatorFlags) fetchStatus(ctx context.Context) (show.Status, error) {
+	s, err := f.dial(&shell{ctx: ctx})
+	if err != nil {
+		return show.Status{}, err
+	}
+	defer s.close()
+	return show.FetchStatus(s.soon(), s.Operator)
+}
+
+// status asks every node at once and takes the word of one that knows a leader, the newest: one that hangs or is cut off does not speak for
 // the cluster. silent says who gave no answer, whose word was not taken, and that nobody leads.
-func (c *statusCommand) view(ctx context.Context) (best show.Status, silent []string, err error) {
-	where, err := c.cluster()
+func (f operatorFlags) status(ctx context.Context) (best show.Status, silent []string, err error) {
+	where, err := f.cluster()
 	if err != nil {
 		return best, nil, err
 	}
 	if len(where.Endpoints) < 2 {
-		s := &shell{ctx: ctx}
-		return best, nil, c.ask(s, func(ctx context.Context, o *client.Operator) error { best, err = show.FetchStatus(ctx, o); return err })
+		best, err = f.fetchStatus(ctx)
+		return best, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusPatience)
 	defer cancel()
@@ -71,14 +77,8 @@ func (c *statusCommand) view(ctx context.Context) (best show.Status, silent []st
 	errs := make([]error, len(where.Endpoints))
 	var all sync.WaitGroup
 	for i, endpoint := range where.Endpoints {
-		all.Go(func() {
-			one := c.operatorFlags
-			one.Endpoint = []string{endpoint}
-			errs[i] = one.askFor(&shell{ctx: ctx}, statusPatience, func(ctx context.Context, o *client.Operator) (err error) {
-				answers[i], err = show.FetchStatus(ctx, o)
-				return err
-			})
-		})
+		one := operatorFlags{Operator: f.Operator, Endpoint: []string{endpoint}}
+		all.Go(func() { answers[i], errs[i] = one.fetchStatus(ctx) })
 	}
 	all.Wait()
 	found := -1
@@ -116,10 +116,6 @@ const refreshEvery = 2 * time.Second
 // each other, so that a file gets a history. The first page must succeed; after that an error is shown where the page would be:
 // who watches a cluster in trouble wants to see when it is over.
 func (s *shell) refresh(draw func(context.Context, io.Writer) error) error {
-	f, ok := s.out.(*os.File)
-	live := ok && term.IsTerminal(int(f.Fd()))
-	tick := time.NewTicker(refreshEvery)
-	defer tick.Stop()
 	for first := true; ; first = false {
 		page := page{width: show.Width(s.out)}
 		err := draw(s.ctx, &page)
@@ -132,14 +128,12 @@ func (s *shell) refresh(draw func(context.Context, io.Writer) error) error {
 			page.Reset()
 			page.WriteString("stoker: " + inWords(err) + "\n")
 		}
-		if live {
+		if show.Terminal(s.out) {
 			s.printf("%s", replaced(page.String(), first))
 		} else {
 			s.printf("%s\n", page.String())
 		}
-		select {
-		case <-tick.C:
-		case <-s.ctx.Done():
+		if pause(s.ctx, refreshEvery) != nil {
 			return nil
 		}
 	}

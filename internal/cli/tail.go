@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,6 +28,8 @@ type tailCommand struct {
 	Requests bool     `help:"Show the requests that the nodes answer too."`
 	Rate     int      `default:"50" metavar:"N" help:"Requests a second that each node shows at most (${default}); how many were left out is said."`
 	Limit    int      `metavar:"N" help:"End after so many changes."`
+
+	printing sync.Mutex // changes and requests come at once, and lines stay whole
 }
 
 // Help shows how to call it.
@@ -41,67 +44,39 @@ in operator.toml are shown as they come.
   stoker tail --requests`
 }
 
-// printer prints whole lines, whoever asks.
-type printer struct {
-	mu   sync.Mutex
-	s    *shell
-	json bool
-}
-
-func (p *printer) line(v any, pretty string) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.json {
-		text, err := json.Marshal(v)
-		if err != nil {
-			return err
-		}
-		p.s.printf("%s\n", text)
-		return nil
-	}
-	p.s.printf("%s\n", pretty)
-	return nil
-}
-
-func (p *printer) notef(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.s.notef(format, args...)
-}
-
 // Run shows changes until Ctrl-C.
-func (c *tailCommand) Run(s *shell) error {
-	q := client.TailQuery{From: c.from(s.now()), Job: c.Job, User: c.User, Worker: c.Worker, Statuses: c.Status, Events: c.Event}
+func (c *tailCommand) Run(s *session) error {
 	if c.Rate < 1 || c.Rate > 1000 {
 		return errors.New("--rate: give 1 to 1000")
 	}
-	cluster, err := c.dial()
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
+	s.json = c.JSON || c.Format == "json"
 	ctx, cancel := context.WithCancel(s.ctx)
-	defer cancel()
-	p := &printer{s: s, json: c.JSON || c.Format == "json"}
 	var requests sync.WaitGroup
 	var refused error
 	if c.Requests {
 		requests.Go(func() {
-			if refused = c.requests(ctx, cluster.Operator(), p); refused != nil {
+			if refused = c.requests(ctx, s); refused != nil {
 				cancel()
 			}
 		})
 	}
-	err = c.changes(ctx, cluster.Operator(), q, p)
+	err := c.changes(ctx, s)
 	cancel()
 	requests.Wait()
-	switch {
-	case refused != nil:
-		return advise(refused, nil)
-	case s.ctx.Err() != nil:
-		return nil // Ctrl-C is how it ends
+	if s.ctx.Err() != nil {
+		err = nil // Ctrl-C is how it ends
 	}
-	return err
+	return cmp.Or(refused, err)
+}
+
+func (c *tailCommand) print(s *session, v any, pretty string) error {
+	c.printing.Lock()
+	defer c.printing.Unlock()
+	if s.json {
+		return json.NewEncoder(s.out).Encode(v)
+	}
+	s.printf("%s\n", pretty)
+	return nil
 }
 
 // from understands a span too.
@@ -112,13 +87,14 @@ func (c *tailCommand) from(now time.Time) string {
 	return c.From
 }
 
-func (c *tailCommand) changes(ctx context.Context, o *client.Operator, q client.TailQuery, p *printer) error {
+func (c *tailCommand) changes(ctx context.Context, s *session) error {
+	q := client.TailQuery{From: c.from(s.now()), Job: c.Job, User: c.User, Worker: c.Worker, Statuses: c.Status, Events: c.Event}
 	n := 0
-	for change, err := range o.Tail(ctx, q) {
+	for change, err := range s.Tail(ctx, q) {
 		if err != nil {
 			return advise(err, hints{client.CodePositionGone: "`stoker tail --from start` begins with the oldest change that is kept"})
 		}
-		if err := p.line(change, show.Change(change)); err != nil {
+		if err := c.print(s, change, show.Change(change)); err != nil {
 			return err
 		}
 		if n++; n == c.Limit {
@@ -128,17 +104,19 @@ func (c *tailCommand) changes(ctx context.Context, o *client.Operator, q client.
 	return nil
 }
 
-func (c *tailCommand) requests(ctx context.Context, o *client.Operator, p *printer) error {
-	return o.Requests(ctx, c.Rate, func(r client.ShownRequest) {
-		if !p.json && slices.Contains([]string{"/admin/tail", "/admin/requests"}, r.Route) && r.LeftOut == 0 {
+func (c *tailCommand) requests(ctx context.Context, s *session) error {
+	return s.Requests(ctx, c.Rate, func(r client.ShownRequest) {
+		if !s.json && slices.Contains([]string{"/admin/tail", "/admin/requests"}, r.Route) && r.LeftOut == 0 {
 			return // ours
 		}
-		_ = p.line(r, show.Request(r)) // it encodes
+		_ = c.print(s, r, show.Request(r)) // it encodes
 	}, func(node string, err error) {
+		c.printing.Lock()
+		defer c.printing.Unlock()
 		if err != nil {
-			p.notef("stoker: %s shows no requests: %s; it is asked again\n", node, inWords(err))
+			s.notef("stoker: %s shows no requests: %s; it is asked again\n", node, inWords(err))
 			return
 		}
-		p.notef("stoker: %s is back; what it answered meanwhile is not shown\n", node)
+		s.notef("stoker: %s is back; what it answered meanwhile is not shown\n", node)
 	})
 }

@@ -1,10 +1,10 @@
 package cli
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 
 	"github.com/akfldk1028/stoker/client"
@@ -28,34 +28,32 @@ type userCommand struct {
 	Ledger  userLedger  `cmd:"" help:"Show what was ever booked on a user's ledger, newest first."`
 }
 
-type userRevoke struct {
+// oneUser names a user.
+type oneUser struct {
 	operatorFlags
 	User string `arg:"" complete:"user" help:"User id, u_…"`
 }
 
-type userRestore struct {
-	operatorFlags
-	User string `arg:"" complete:"user" help:"User id, u_…"`
-}
+func (c oneUser) check() error { return userID(c.User) }
+
+type userRevoke struct{ oneUser }
+
+type userRestore struct{ oneUser }
 
 // Run revokes and shows the account.
-func (c *userRevoke) Run(s *shell) error {
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error { return o.RevokeUser(ctx, c.User, true) })
+func (c *userRevoke) Run(s *session) error {
+	return s.changed(c.User, s.RevokeUser(s.soon(), c.User, true))
 }
 
 // Run restores and shows the account.
-func (c *userRestore) Run(s *shell) error {
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error { return o.RevokeUser(ctx, c.User, false) })
+func (c *userRestore) Run(s *session) error {
+	return s.changed(c.User, s.RevokeUser(s.soon(), c.User, false))
 }
 
-type userShow struct {
-	operatorFlags
-	User string `arg:"" complete:"user" help:"User id, u_…"`
-}
+type userShow struct{ oneUser }
 
 type userGrant struct {
-	operatorFlags
-	User   string `arg:"" complete:"user" help:"User id, u_…"`
+	oneUser
 	Amount int64  `arg:"" help:"Credits."`
 	Reason string `required:"" help:"What the ledger shall say."`
 }
@@ -67,66 +65,43 @@ func (*userGrant) Help() string {
 }
 
 type userPlan struct {
-	operatorFlags
-	User string `arg:"" complete:"user" help:"User id, u_…"`
+	oneUser
 	Plan string `arg:"" complete:"plan" help:"Plan, as in free or pro."`
 }
 
 // Run shows the account and the newest of its ledger.
-func (c *userShow) Run(s *shell) error {
-	return c.operate(s, c.User, func(ctx context.Context, o *client.Operator) error {
-		a, err := o.User(ctx, c.User)
-		if err != nil {
-			return err
-		}
+func (c *userShow) Run(s *session) error {
+	a, err := s.User(s.soon(), c.User)
+	return s.answer(a, advise(err, knownUsers), func() {
 		show.User(s.out, a)
-		show.Ledger(s.out, a.BillingPage)
-		return nil
+		show.Ledger(s.out, a.Events, a.NextCursor != "")
 	})
 }
 
 // Run books the credits and shows the account.
-func (c *userGrant) Run(s *shell) error {
+func (c *userGrant) Run(s *session) error {
 	if c.Amount == 0 {
 		return errors.New("0 credits change nothing")
 	}
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error {
-		return o.GrantCredits(ctx, c.User, c.Amount, c.Reason)
-	})
+	return s.changed(c.User, s.GrantCredits(s.soon(), c.User, c.Amount, c.Reason))
 }
 
 // Run sets the plan and shows the account.
-func (c *userPlan) Run(s *shell) error {
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error {
-		return o.SetPlan(ctx, c.User, c.Plan)
-	})
+func (c *userPlan) Run(s *session) error {
+	return s.changed(c.User, s.SetPlan(s.soon(), c.User, c.Plan))
 }
 
-// change does something to a user and shows what came of it.
-func (f operatorFlags) change(s *shell, id string, do func(context.Context, *client.Operator) error) error {
-	return f.operate(s, id, func(ctx context.Context, o *client.Operator) error {
-		if err := do(ctx, o); err != nil {
-			return err
-		}
-		a, err := o.User(ctx, id)
-		if err != nil {
-			return err
-		}
-		show.User(s.out, a)
-		return nil
-	})
+// changed returns the error of a change to a user, or shows the account after it.
+func (s *session) changed(user string, err error) error {
+	if err != nil {
+		return advise(err, knownUsers)
+	}
+	a, err := s.User(s.soon(), user)
+	return s.answer(a, advise(err, knownUsers), func() { show.User(s.out, a) })
 }
 
 // knownUsers is what to do about a user that is none.
 var knownUsers = hints{codeNotFound: "a user's id is what its GET /me says"}
-
-// operate asks about a user.
-func (f operatorFlags) operate(s *shell, id string, do func(context.Context, *client.Operator) error) error {
-	if err := userID(id); err != nil {
-		return err
-	}
-	return f.ask(s, func(ctx context.Context, o *client.Operator) error { return advise(do(ctx, o), knownUsers) })
-}
 
 // saneUser is what an id may be; those that were imported need not begin with u_.
 var saneUser = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,64}$`)
@@ -156,10 +131,9 @@ func (*userList) Help() string {
 }
 
 type userLedger struct {
-	operatorFlags
-	User  string `arg:"" complete:"user" help:"User id, u_…"`
-	Limit int    `default:"100" help:"How many rows at most; 0: all (${default})."`
-	JSON  bool   `name:"json" help:"Print JSON, a row a line."`
+	oneUser
+	Limit int  `default:"100" help:"How many rows at most; 0: all (${default})."`
+	JSON  bool `name:"json" help:"Print JSON, a row a line."`
 }
 
 // Help shows how to call it.
@@ -169,77 +143,32 @@ func (*userLedger) Help() string {
 }
 
 // Run lists.
-func (c *userList) Run(s *shell) error {
-	var all []client.UserLine
-	cut, err := gather(s, c.operatorFlags, c.Limit, func(ctx context.Context, o *client.Operator, cursor string) (int, string, error) {
-		page, err := o.Users(ctx, client.UserQuery{Plan: c.Plan, Search: c.Search, MinCredits: c.MinCredits, Cursor: cursor})
-		all = append(all, page.Users...)
-		return len(all), page.Next, advise(err, nil)
+func (c *userList) Run(s *session) error {
+	all, more, err := gather(c.Limit, func(cursor string) ([]client.UserLine, string, error) {
+		page, err := s.Users(s.soon(), client.UserQuery{Plan: c.Plan, Search: c.Search, MinCredits: c.MinCredits, Cursor: cursor})
+		return page.Users, page.Next, err
 	})
-	if err != nil {
-		return err
+	if err == nil && c.JSON {
+		return printLines(s.out, all)
 	}
-	all, cut = clip(all, c.Limit, cut)
-	if c.JSON {
-		return printLines(s, all)
-	}
-	show.Users(s.out, all, cut)
-	return nil
+	return s.answer(all, err, func() { show.Users(s.out, all, more) })
 }
 
 // Run shows the ledger.
-func (c *userLedger) Run(s *shell) error {
-	if err := userID(c.User); err != nil {
-		return err
-	}
-	page := client.BillingPage{Events: []client.BillingEvent{}}
-	more, err := gather(s, c.operatorFlags, c.Limit, func(ctx context.Context, o *client.Operator, cursor string) (int, string, error) {
-		one, err := o.Ledger(ctx, c.User, cursor)
-		page.Events, page.NextCursor = append(page.Events, one.Events...), one.NextCursor
-		return len(page.Events), one.NextCursor, advise(err, knownUsers)
+func (c *userLedger) Run(s *session) error {
+	all, more, err := gather(c.Limit, func(cursor string) ([]client.BillingEvent, string, error) {
+		page, err := s.Ledger(s.soon(), c.User, cursor)
+		return page.Events, page.NextCursor, advise(err, knownUsers)
 	})
-	if err != nil {
-		return err
+	if err == nil && c.JSON {
+		return printLines(s.out, all)
 	}
-	if page.Events, more = clip(page.Events, c.Limit, more); more {
-		page.NextCursor = "more"
-	}
-	if c.JSON {
-		return printLines(s, page.Events)
-	}
-	show.Ledger(s.out, page)
-	return nil
-}
-
-// gather reads pages until there are so many (0: all), and says whether there is more. Each page is a question of its own.
-func gather(s *shell, f operatorFlags, limit int, page func(ctx context.Context, o *client.Operator, cursor string) (have int, next string, err error)) (more bool, err error) {
-	cluster, err := f.dial()
-	if err != nil {
-		return false, err
-	}
-	defer cluster.Close()
-	for cursor := ""; ; {
-		ctx, cancel := context.WithTimeout(s.ctx, adminPatience)
-		have, next, err := page(ctx, cluster.Operator(), cursor)
-		cancel()
-		if err != nil || next == "" || limit > 0 && have >= limit {
-			return next != "", err
-		}
-		cursor = next
-	}
-}
-
-// clip keeps what was asked for; a page may have brought more.
-func clip[T any](all []T, limit int, more bool) ([]T, bool) {
-	if limit > 0 && len(all) > limit {
-		return all[:limit], true
-	}
-	return all, more
+	return s.answer(all, err, func() { show.Ledger(s.out, all, more) })
 }
 
 // printLines prints JSON, a value a line.
-func printLines[T any](s *shell, all []T) error {
-	e := json.NewEncoder(s.out)
+func printLines[T any](w io.Writer, all []T) error {
+	e := json.NewEncoder(w)
 	for _, one := range all {
 		if err := e.Encode(one); err != nil {
 			return err

@@ -2,9 +2,7 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -12,8 +10,7 @@ import (
 )
 
 type userLink struct {
-	operatorFlags
-	User     string `arg:"" complete:"user" help:"User id, u_…"`
+	oneUser
 	Provider string `arg:"" help:"As in [sign_in.NAME] of stoker.app.toml."`
 	Subject  string `arg:"" help:"The person's id at the provider: sub of an ID token."`
 }
@@ -22,15 +19,12 @@ type userLink struct {
 func (*userLink) Help() string { return `  stoker user link u_abc google 110169484474386276334` }
 
 // Run links and shows the account.
-func (c *userLink) Run(s *shell) error {
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error {
-		return o.LinkUser(ctx, c.User, client.NewLink{Provider: c.Provider, Subject: c.Subject})
-	})
+func (c *userLink) Run(s *session) error {
+	return s.changed(c.User, s.LinkUser(s.soon(), c.User, client.NewLink{Provider: c.Provider, Subject: c.Subject}))
 }
 
 type userUnlink struct {
-	operatorFlags
-	User     string `arg:"" complete:"user" help:"User id, u_…"`
+	oneUser
 	Provider string `arg:"" help:"As stoker user show lists it."`
 }
 
@@ -38,8 +32,8 @@ type userUnlink struct {
 func (*userUnlink) Help() string { return `  stoker user unlink u_abc google` }
 
 // Run unlinks and shows the account.
-func (c *userUnlink) Run(s *shell) error {
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error { return o.UnlinkUser(ctx, c.User, c.Provider) })
+func (c *userUnlink) Run(s *session) error {
+	return s.changed(c.User, s.UnlinkUser(s.soon(), c.User, c.Provider))
 }
 
 type userMerge struct {
@@ -57,24 +51,20 @@ The device of u_old signs in to u_abc from then on. If that phone is lost, stoke
 }
 
 // Run merges and shows the account.
-func (c *userMerge) Run(s *shell) error {
-	if err := cmp.Or(userID(c.User), userID(c.Into)); err != nil {
+func (c *userMerge) Run(s *session) error {
+	if err := s.confirm(c.Yes, "Merge %s into %s? It cannot be undone.", c.User, c.Into); err != nil {
 		return err
 	}
-	if !c.Yes {
-		if err := confirm(s, fmt.Sprintf("Merge %s into %s? It cannot be undone.", c.User, c.Into)); err != nil {
-			return err
-		}
-	}
-	return c.change(s, c.Into, func(ctx context.Context, o *client.Operator) error { return o.MergeUsers(ctx, c.User, c.Into) })
+	return s.changed(c.Into, s.MergeUsers(s.soon(), c.User, c.Into))
 }
 
+func (c *userMerge) check() error { return cmp.Or(userID(c.User), userID(c.Into)) }
+
 type userDelete struct {
-	operatorFlags
-	User string `arg:"" complete:"user" help:"User id, u_…"`
-	Now  bool   `help:"Skip the waiting time. It cannot be undone."`
-	Undo bool   `help:"Keep an account that waits for its deletion."`
-	Yes  bool   `help:"With --now: do not ask."`
+	oneUser
+	Now  bool `help:"Skip the waiting time. It cannot be undone."`
+	Undo bool `help:"Keep an account that waits for its deletion."`
+	Yes  bool `help:"With --now: do not ask."`
 }
 
 // Help shows how to call it.
@@ -87,49 +77,40 @@ The whole account goes, with its aliases, rules, jobs and pictures; its ledger s
 }
 
 // Run deletes and shows how far that is.
-func (c *userDelete) Run(s *shell) error {
+func (c *userDelete) Run(s *session) error {
 	if c.Now && c.Undo {
 		return errors.New("give --now or --undo, not both")
 	}
-	if c.Now && !c.Yes {
-		if err := confirm(s, fmt.Sprintf("Delete the account of %s with its credits and pictures? It cannot be undone.", c.User)); err != nil {
-			return err
-		}
-	}
-	return c.change(s, c.User, func(ctx context.Context, o *client.Operator) error {
-		_, err := o.DeleteUser(ctx, c.User, client.DeletionRequest{Now: c.Now, Undo: c.Undo})
+	if err := s.confirm(c.Yes || !c.Now, "Delete the account of %s with its credits and pictures? It cannot be undone.", c.User); err != nil {
 		return err
-	})
+	}
+	_, err := s.DeleteUser(s.soon(), c.User, client.DeletionRequest{Now: c.Now, Undo: c.Undo})
+	return s.changed(c.User, err)
 }
 
 type userExport struct {
-	operatorFlags
-	User string `arg:"" complete:"user" help:"User id, u_…"`
-	Out  string `metavar:"FILE" help:"A file that does not exist yet (USER.zip)."`
+	oneUser
+	Out string `metavar:"FILE" help:"A file that does not exist yet (USER.zip)."`
 }
 
 // Help shows how to call it.
 func (*userExport) Help() string { return `  stoker user export u_abc --out ann.zip` }
 
 // Run waits for the file and saves it.
-func (c *userExport) Run(s *shell) error {
+func (c *userExport) Run(s *session) error {
 	name := cmp.Or(c.Out, c.User+".zip")
-	return c.operate(s, c.User, func(_ context.Context, o *client.Operator) error {
-		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
-			return err
-		}
-		s.notef("Waiting for the file; a large account takes minutes.\n")
-		body, err := o.ExportUser(s.ctx, c.User) // longer than a question may take
-		if err == nil {
-			_, err = io.Copy(file, body)
-			body.Close()
-		}
-		if err = cmp.Or(err, file.Close()); err != nil {
-			os.Remove(name)
-			return err
-		}
-		fmt.Fprintf(s.out, "Saved %s.\n", name)
-		return nil
-	})
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	s.notef("Waiting for the file; a large account takes minutes.\n")
+	body, err := s.ExportUser(s.ctx, c.User) // longer than a question may take
+	if err == nil {
+		_, err = io.Copy(file, body)
+		body.Close()
+	}
+	if err = cmp.Or(err, file.Close()); err != nil {
+		os.Remove(name)
+	}
+	return s.done(advise(err, knownUsers), "Saved %s.", name)
 }

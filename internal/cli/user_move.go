@@ -5,13 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/importer"
@@ -20,8 +17,7 @@ import (
 
 // userMove is `stoker user move`.
 type userMove struct {
-	operatorFlags
-	User           string        `arg:"" complete:"user" help:"User id, u_…"`
+	oneUser
 	To             string        `required:"" metavar:"FILE" complete:".toml" help:"operator.toml of the cell that the user moves to."`
 	CancelOpen     bool          `help:"Cancel the user's open jobs, which refunds what is not done, instead of waiting for them."`
 	Wait           time.Duration `default:"1h" metavar:"DURATION" help:"How long to wait for open jobs (${default})."`
@@ -40,61 +36,138 @@ command goes on where it was; stoker user show says in either cell how far it is
 }
 
 // Run moves the user.
-func (c *userMove) Run(s *shell) error {
-	if err := userID(c.User); err != nil {
+func (c *userMove) Run(s *session) (err error) {
+	m := mover{userMove: c, from: s}
+	if m.to, err = s.openFile(c.To); err != nil {
 		return err
 	}
-	from, err := c.dial()
-	if err != nil {
+	defer m.to.close()
+	if m.fromID, err = m.from.ClusterID(s.ctx); err != nil {
 		return err
 	}
-	defer from.Close()
-	there, err := loadOperator(c.To)
-	if err != nil {
-		return err
+	if m.toID, err = m.to.ClusterID(s.ctx); err != nil {
+		return fmt.Errorf("the cell that it moves to: %w", err)
 	}
-	to, err := client.New(there)
-	if err != nil {
-		return err
-	}
-	defer to.Close()
-	m := mover{From: from.Operator(), To: to.Operator(), User: c.User, CancelOpen: c.CancelOpen, Patience: c.Wait, Out: s.out}
-	if !c.WithoutObjects {
-		m.Objects = func(ctx context.Context, _ string) error { return c.objects(ctx, s, m.From, m.To, there) }
+	if m.fromID == m.toID {
+		return fmt.Errorf("both are the cluster %s: --to names the operator file of the cell that the user moves to", m.fromID)
 	}
 	if c.Back {
-		return advise(m.Back(s.ctx), knownUsers)
+		return advise(m.back(s.ctx), knownUsers)
 	}
-	err = advise(m.Move(s.ctx), knownUsers)
+	err = advise(m.move(s.ctx), knownUsers)
 	if s.ctx.Err() != nil {
 		return errors.New("the move was broken off; the same command goes on where it was, --back takes it back if it is not decided")
 	}
 	return err
 }
 
-// objects copies the user's pictures, with keys that live as long as the copy.
-func (c *userMove) objects(ctx context.Context, s *shell, from, to *client.Operator, there client.Cluster) error {
-	here, err := c.cluster()
+// mover moves a user from one cell to another. It keeps nothing: the two clusters know how far a move is, and whoever runs it again
+// goes on from there.
+type mover struct {
+	*userMove
+	from, to     *session
+	fromID, toID string // of the clusters
+}
+
+// move moves the user, or goes on with a move that was broken off.
+func (m mover) move(ctx context.Context) error {
+	move, err := m.from.LeaveUser(ctx, m.User, m.toID)
+	if err == nil && move.State == client.MoveLeaving {
+		move, err = m.bring(ctx, move)
+	}
 	if err != nil {
 		return err
 	}
-	name := "move of " + c.User + " " + rand.Text()[:8] // one that was killed has left its own
-	old, endOld, err := moveKey(ctx, from, name, "read", here)
+	_, err = m.to.SettleUser(ctx, m.User, m.fromID, move)
+	return m.from.done(err, "%s lives in cell %s now, with %d credits and all %d rows of its ledger.", m.User, m.toID, move.Credits, move.Entries)
+}
+
+// back takes a move back that is not decided.
+func (m mover) back(ctx context.Context) error {
+	move, err := m.stay(ctx)
+	if err == nil && move.Cell != m.toID {
+		return fmt.Errorf("%s stays in cell %s; it was on its way to cell %s, not to %s: call this once more with --to that cell's operator file, so that it knows", m.User, m.fromID, move.Cell, m.toID)
+	}
+	return m.from.done(err, "%s stays in cell %s; cell %s knows.", m.User, m.fromID, m.toID)
+}
+
+// jobsEvery is how often open jobs are asked for.
+const jobsEvery = time.Second
+
+func (m mover) stay(ctx context.Context) (client.CellMove, error) {
+	move, err := m.from.StayUser(ctx, m.User)
+	if err != nil {
+		return move, err
+	}
+	_, err = m.to.SettleUser(ctx, m.User, m.fromID, move)
+	if client.Is(err, "NOT_FOUND") || client.Is(err, "MOVE_CONFLICT") { // it had not begun there
+		err = nil
+	}
+	return move, err
+}
+
+// bring copies all that the user has, and has the cell that it leaves decide.
+func (m mover) bring(ctx context.Context, move client.CellMove) (client.CellMove, error) {
+	if err := m.jobsEnd(ctx); err != nil {
+		return move, err
+	}
+	var has client.CellMove
+	for cursor, more := "", true; more; more = cursor != "" {
+		part, next, err := m.from.Departure(ctx, m.User, cursor, has.Entries)
+		if err != nil {
+			return move, err
+		}
+		if has, err = m.to.ArriveUser(ctx, m.User, part); err != nil {
+			return move, m.refused(ctx, err)
+		}
+		cursor = next
+	}
+	if !m.WithoutObjects {
+		if err := m.objects(ctx); err != nil {
+			return move, err
+		}
+	}
+	return m.from.LeftUser(ctx, m.User, move.Move, has)
+}
+
+// objects copies the user's pictures, with keys that live as long as the copy. One that cannot be revoked ends by itself.
+func (m mover) objects(ctx context.Context) error {
+	name := "move of " + m.User + " " + rand.Text()[:8] // one that was killed has left its own
+	old, revokeOld, err := m.from.bucket(name, "read")
 	if err != nil {
 		return err
 	}
-	defer endOld()
-	fresh, endNew, err := moveKey(ctx, to, name, "read-write", there)
+	defer revokeOld()
+	fresh, revokeNew, err := m.to.bucket(name, "read-write")
 	if err != nil {
 		return err
 	}
-	defer endNew()
-	p := importer.NewProgress(s.err, false)
+	defer revokeNew()
+	p := show.NewProgress(m.from.err, false)
 	defer p.Close()
-	jobs := &arrivedJobs{to: to, known: map[string]bool{}}
-	old.Only = jobs.has
+	// A cell takes the pictures of jobs that are in its state. A job that is in the old cell's archive has not come along, and one that
+	// is in the new cell's has its pictures no more.
+	arrived, left := map[string]bool{}, 0
+	old.Only = func(ctx context.Context, key string) (bool, error) {
+		parts := strings.Split(key, "/")
+		if len(parts) != 4 { // KIND/USER/JOB/FILE
+			return true, nil
+		}
+		job := parts[2]
+		if _, known := arrived[job]; !known {
+			j, err := m.to.Job(ctx, job)
+			if err != nil && !client.Is(err, client.CodeJobNotFound) {
+				return false, err
+			}
+			arrived[job] = err == nil && j.Archived == nil
+		}
+		if !arrived[job] {
+			left++
+		}
+		return arrived[job], nil
+	}
 	for _, kind := range []string{"inputs/", "outputs/", "previews/"} {
-		old.Prefix = kind + c.User + "/"
+		old.Prefix = kind + m.User + "/"
 		done, err := importer.Copy(ctx, old, fresh, false, p)
 		if err != nil {
 			return fmt.Errorf("copy %s: %w", old.Prefix, err)
@@ -104,175 +177,21 @@ func (c *userMove) objects(ctx context.Context, s *shell, from, to *client.Opera
 				lost, done.Found, old.Prefix, done.Failures[0].Key, done.Failures[0].Why)
 		}
 	}
-	if jobs.left > 0 {
-		show.Say(s.out, "%s stay where they are: their jobs are in an archive, of either cell.", show.Count(jobs.left, "picture"))
+	if left > 0 {
+		show.Say(m.from.out, "%s stay where they are: their jobs are in an archive, of either cell.", show.Count(left, "picture"))
 	}
 	return nil
-}
-
-// arrivedJobs knows which jobs' pictures a cell takes: those of jobs that are in its state. A job that is in the old cell's archive has
-// not come along, and one that is in the new cell's has its pictures no more.
-type arrivedJobs struct {
-	to    *client.Operator
-	known map[string]bool
-	left  int // pictures
-}
-
-func (a *arrivedJobs) has(ctx context.Context, key string) (bool, error) {
-	parts := strings.Split(key, "/")
-	if len(parts) != 4 { // KIND/USER/JOB/FILE
-		return true, nil
-	}
-	in, ok := a.known[parts[2]]
-	if !ok {
-		j, err := a.to.Job(ctx, parts[2])
-		if err != nil && !client.Is(err, "JOB_NOT_FOUND") {
-			return false, err
-		}
-		in = err == nil && j.Archived == nil
-		a.known[parts[2]] = in
-	}
-	if !in {
-		a.left++
-	}
-	return in, nil
-}
-
-// moveKey makes an access key of a cluster, a way to use it, and the end of it.
-func moveKey(ctx context.Context, o *client.Operator, name, access string, where client.Cluster) (b importer.Bucket, end func(), err error) {
-	secret, key, at, err := o.CreateKey(ctx, client.NewKey{Name: name, Access: access, Life: keyLife})
-	if err != nil {
-		return b, nil, err
-	}
-	end = func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), adminPatience)
-		defer cancel()
-		_ = o.RevokeKey(ctx, key.Name) // it ends by itself in two days
-	}
-	b.Name = at.Bucket
-	if b.Client, err = s3At(at.Endpoint, at.Region, credentials.NewStaticV4(key.AccessKey, secret, ""), where); err != nil {
-		end()
-	}
-	return b, end, err
-}
-
-// mover moves a user from one cell to another. It keeps nothing: the two clusters know how far a move is, and whoever runs it again
-// goes on from there.
-type mover struct {
-	From, To   *client.Operator
-	User       string
-	CancelOpen bool
-	Patience   time.Duration                                // for the user's open jobs
-	Objects    func(ctx context.Context, from string) error // copies the user's pictures; nil: they stay
-	Out        io.Writer
-}
-
-// jobsEvery is how often open jobs are asked for.
-const jobsEvery = time.Second
-
-// Move moves the user, or goes on with a move that was broken off.
-func (m mover) Move(ctx context.Context) error {
-	from, to, err := m.cells(ctx)
-	if err != nil {
-		return err
-	}
-	move, err := m.From.LeaveUser(ctx, m.User, to)
-	if err != nil {
-		return err
-	}
-	if move.State == client.MoveLeaving {
-		if move, err = m.bring(ctx, from, move); err != nil {
-			return err
-		}
-	}
-	if _, err := m.To.SettleUser(ctx, m.User, from, move); err != nil {
-		return err
-	}
-	fmt.Fprintf(m.Out, "%s lives in cell %s now, with %d credits and all %d rows of its ledger.\n", m.User, to, move.Credits, move.Entries)
-	return nil
-}
-
-// Back takes a move back that is not decided.
-func (m mover) Back(ctx context.Context) error {
-	from, to, err := m.cells(ctx)
-	if err != nil {
-		return err
-	}
-	move, err := m.stay(ctx, from)
-	if err != nil {
-		return err
-	}
-	if move.Cell != to {
-		return fmt.Errorf("%s stays in cell %s; it was on its way to cell %s, not to %s: call this once more with --to that cell's operator file, so that it knows", m.User, from, move.Cell, to)
-	}
-	fmt.Fprintf(m.Out, "%s stays in cell %s; cell %s knows.\n", m.User, from, to)
-	return nil
-}
-
-func (m mover) stay(ctx context.Context, from string) (client.CellMove, error) {
-	move, err := m.From.StayUser(ctx, m.User)
-	if err != nil {
-		return move, err
-	}
-	_, err = m.To.SettleUser(ctx, m.User, from, move)
-	if client.Is(err, "NOT_FOUND") || client.Is(err, "MOVE_CONFLICT") { // it had not begun there
-		err = nil
-	}
-	return move, err
-}
-
-func (m mover) cells(ctx context.Context) (from, to string, err error) {
-	if from, err = m.From.ClusterID(ctx); err != nil {
-		return "", "", err
-	}
-	if to, err = m.To.ClusterID(ctx); err != nil {
-		return "", "", fmt.Errorf("the cell that it moves to: %w", err)
-	}
-	if from == to {
-		return "", "", fmt.Errorf("both are the cluster %s: --to names the operator file of the cell that the user moves to", from)
-	}
-	return from, to, nil
-}
-
-// bring copies all that the user has, and has the cell that it leaves decide.
-func (m mover) bring(ctx context.Context, from string, move client.CellMove) (client.CellMove, error) {
-	if err := m.jobsEnd(ctx); err != nil {
-		return move, err
-	}
-	part, cursor, err := m.From.Departure(ctx, m.User, "", 0)
-	if err != nil {
-		return move, err
-	}
-	has, err := m.To.ArriveUser(ctx, m.User, part)
-	if err != nil {
-		return move, m.refused(ctx, from, err)
-	}
-	for cursor != "" {
-		if part, cursor, err = m.From.Departure(ctx, m.User, cursor, has.Entries); err != nil {
-			return move, err
-		}
-		if has, err = m.To.ArriveUser(ctx, m.User, part); err != nil {
-			return move, m.refused(ctx, from, err)
-		}
-	}
-	if m.Objects != nil {
-		if err := m.Objects(ctx, from); err != nil {
-			return move, err
-		}
-	}
-	return m.From.LeftUser(ctx, m.User, move.Move, has)
 }
 
 // refusals are the answers of a cell that does not want a part, and never will.
 var refusals = []int{http.StatusConflict, http.StatusBadRequest, http.StatusRequestEntityTooLarge}
 
 // refused takes a move back that the other cell does not want: nothing is decided, and nobody shall wait for it.
-func (m mover) refused(ctx context.Context, from string, why error) error {
-	var no *client.Error
-	if !errors.As(why, &no) || !slices.Contains(refusals, no.Status) {
+func (m mover) refused(ctx context.Context, why error) error {
+	if no, ok := errors.AsType[*client.Error](why); !ok || !slices.Contains(refusals, no.Status) {
 		return why
 	}
-	if _, err := m.stay(ctx, from); err != nil {
+	if _, err := m.stay(ctx); err != nil {
 		return errors.Join(why, err)
 	}
 	return fmt.Errorf("the cell that it was to move to says no, and it stays where it was: %w", why)
@@ -285,24 +204,22 @@ func (m mover) jobsEnd(ctx context.Context) error {
 			return err
 		}
 	}
-	late, tick := time.NewTimer(m.Patience), time.NewTicker(jobsEvery)
-	defer late.Stop()
-	defer tick.Stop()
+	late := time.After(m.Wait)
 	for told := 0; ; {
-		u, err := m.From.User(ctx, m.User)
+		u, err := m.from.User(ctx, m.User)
 		if err != nil || u.ConcurrentJobs == 0 {
 			return err
 		}
 		if u.ConcurrentJobs != told {
 			told = u.ConcurrentJobs
-			fmt.Fprintf(m.Out, "%s can do nothing new. Waiting for its %d open jobs …\n", m.User, told)
+			m.from.printf("%s can do nothing new. Waiting for its %d open jobs …\n", m.User, told)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-late.C:
+		case <-late:
 			return fmt.Errorf("%s still has %d open jobs, and can do nothing new: the same command goes on waiting, --cancel-open cancels them, --back takes the move back", m.User, told)
-		case <-tick.C:
+		case <-time.After(jobsEvery):
 		}
 	}
 }
@@ -310,12 +227,12 @@ func (m mover) jobsEnd(ctx context.Context) error {
 func (m mover) cancel(ctx context.Context) error {
 	for _, status := range []client.Status{client.Created, client.Uploaded, client.Queued, client.Running} {
 		for q := (client.JobQuery{User: m.User, Status: status}); ; {
-			page, err := m.From.Jobs(ctx, q)
+			page, err := m.from.Jobs(ctx, q)
 			if err != nil {
 				return err
 			}
 			for _, j := range page.Jobs {
-				if _, err := m.From.CancelJob(ctx, j.JobID); err != nil && !client.Is(err, client.CodeTransition) { // it has just ended
+				if _, err := m.from.CancelJob(ctx, j.JobID); err != nil && !client.Is(err, client.CodeTransition) { // it has just ended
 					return err
 				}
 			}

@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"time"
 
-	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
 )
 
@@ -15,8 +13,7 @@ const verifyPatience = 30 * time.Second
 
 // verifyCommand is `stoker verify`.
 type verifyCommand struct {
-	operatorFlags
-	JSON  bool `name:"json" help:"Print JSON."`
+	viewFlags
 	Clear bool `help:"End the alarm, when what was wrong is replaced."`
 }
 
@@ -29,28 +26,16 @@ func (*verifyCommand) Help() string {
 }
 
 // Run verifies, or ends the alarm.
-func (c *verifyCommand) Run(s *shell) error {
-	return c.askFor(s, verifyPatience, func(ctx context.Context, o *client.Operator) error {
-		if c.Clear {
-			a, err := o.ClearAlarm(ctx)
-			if err != nil {
-				return advise(err, hints{codeNotFound: "there is nothing to clear"})
-			}
-			show.Say(s.out, "The alarm about %s is cleared; jobs are taken again. When nodes still differ it is back within a minute.", show.Plain(strings.Join(a.Nodes, ", ")))
-			return nil
-		}
-		v, err := o.Verify(ctx, true)
-		if err != nil {
-			return advise(err, nil)
-		}
-		if c.JSON {
-			err = s.printJSON(v)
-		} else {
-			show.Verification(s.out, v, s.now())
-		}
-		if err == nil && !show.Sound(v) {
-			err = errors.New("the nodes' states are not sound, see above")
-		}
-		return err
-	})
+func (c *verifyCommand) Run(s *session) error {
+	if c.Clear {
+		a, err := s.ClearAlarm(s.within(verifyPatience))
+		return s.done(advise(err, hints{codeNotFound: "there is nothing to clear"}),
+			"The alarm about %s is cleared; jobs are taken again. When nodes still differ it is back within a minute.", show.Plain(strings.Join(a.Nodes, ", ")))
+	}
+	v, err := s.Verify(s.within(verifyPatience), true)
+	err = s.answer(v, err, func() { show.Verification(s.out, v, s.now()) })
+	if err == nil && !show.Sound(v) {
+		err = errors.New("the nodes' states are not sound, see above")
+	}
+	return err
 }

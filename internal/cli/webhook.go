@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
@@ -31,7 +30,7 @@ func (*webhookCommand) Help() string {
 
 // oneWebhook names a webhook.
 type oneWebhook struct {
-	operatorFlags
+	viewFlags
 	Webhook string `arg:"" complete:"webhook" help:"Its name, as in the configuration."`
 }
 
@@ -40,117 +39,74 @@ var noSuchWebhook = hints{codeNotFound: "`stoker webhook` lists those that there
 
 type webhookList struct{ viewFlags }
 
-type webhookShow struct {
-	oneWebhook
-	JSON bool `name:"json" help:"Print JSON."`
-}
+type webhookShow struct{ oneWebhook }
 
 type webhookDeliveries struct {
 	oneWebhook
 	Status string `enum:",waiting,due,failed" default:"" help:"Only those that are waiting for their back-off, due, or failed: given up."`
 	Cursor string `metavar:"CURSOR" help:"Go on where an earlier list ended."`
-	JSON   bool   `name:"json" help:"Print JSON."`
 }
 
 type webhookRedeliver struct {
-	oneWebhook
+	operatorFlags
+	Webhook  string `arg:"" complete:"webhook" help:"Its name, as in the configuration."`
 	Delivery string `arg:"" optional:"" help:"Its id, ev_…"`
 	All      bool   `help:"Every one that was given up."`
 }
 
-type webhookTest struct {
-	oneWebhook
-	JSON bool `name:"json" help:"Print JSON."`
-}
+type webhookTest struct{ oneWebhook }
 
 // Run lists.
-func (c *webhookList) Run(s *shell) error {
-	return view(s, c.viewFlags, nil, (*client.Operator).Webhooks, show.Webhooks)
-}
+func (c *webhookList) Run(s *session) error { return view(s, s.Webhooks, show.Webhooks) }
 
 // Run shows one.
-func (c *webhookShow) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		all, err := o.Webhooks(ctx)
-		if err != nil {
-			return advise(err, nil)
+func (c *webhookShow) Run(s *session) error {
+	all, err := s.Webhooks(s.soon())
+	for _, h := range all {
+		if h.Name == c.Webhook {
+			return s.answer(h, err, func() { show.Webhook(s.out, h, s.now()) })
 		}
-		i := slices.IndexFunc(all, func(h client.Webhook) bool { return h.Name == c.Webhook })
-		switch {
-		case i < 0:
-			return fmt.Errorf("no webhook %q; %s", c.Webhook, noSuchWebhook[codeNotFound])
-		case c.JSON:
-			return s.printJSON(all[i])
-		}
-		show.Webhook(s.out, all[i], s.now())
-		return nil
-	})
+	}
+	return cmp.Or(err, fmt.Errorf("no webhook %q; %s", c.Webhook, noSuchWebhook[codeNotFound]))
 }
 
 // Run lists a page.
-func (c *webhookDeliveries) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		page, err := o.Deliveries(ctx, c.Webhook, c.Status, c.Cursor)
-		switch {
-		case err != nil:
-			return advise(err, noSuchWebhook)
-		case c.JSON:
-			return s.printJSON(page)
-		}
-		show.Deliveries(s.out, c.Webhook, page, s.now())
-		return nil
-	})
+func (c *webhookDeliveries) Run(s *session) error {
+	page, err := s.Deliveries(s.soon(), c.Webhook, c.Status, c.Cursor)
+	return s.answer(page, advise(err, noSuchWebhook), func() { show.Deliveries(s.out, c.Webhook, page, s.now()) })
 }
 
 // Run has one tried now, or all that were given up.
-func (c *webhookRedeliver) Run(s *shell) error {
+func (c *webhookRedeliver) Run(s *session) error {
 	if c.All == (c.Delivery != "") {
 		return errors.New("which one? Give the id of a delivery, or --all")
 	}
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		if !c.All {
-			if err := o.Redeliver(ctx, c.Webhook, c.Delivery); err != nil {
-				return advise(err, hints{codeNotFound: "`stoker webhook deliveries " + c.Webhook + "` lists them"})
-			}
-			show.Say(s.out, "It is tried now; `stoker webhook deliveries %s` lists it no more when it has arrived.", c.Webhook)
-			return nil
-		}
-		n, cursor := 0, ""
-		for {
-			page, err := o.Deliveries(ctx, c.Webhook, "failed", cursor)
-			if err != nil {
-				return advise(err, noSuchWebhook)
-			}
-			for _, d := range page.Deliveries {
-				switch err := o.Redeliver(ctx, c.Webhook, d.ID); {
-				case client.Is(err, codeNotFound): // it is listed no more since the page was read
-				case err != nil:
-					return fmt.Errorf("%d are tried again, then: %w", n, advise(err, noSuchWebhook))
-				default:
-					n++
-				}
-			}
-			if cursor = page.Next; cursor == "" {
-				s.printf("%d are tried again.\n", n)
-				return nil
-			}
-		}
+	if !c.All {
+		err := advise(s.Redeliver(s.soon(), c.Webhook, c.Delivery), hints{codeNotFound: "`stoker webhook deliveries " + c.Webhook + "` lists them"})
+		return s.done(err, "It is tried now; `stoker webhook deliveries %s` lists it no more when it has arrived.", c.Webhook)
+	}
+	failed, _, err := gather(0, func(cursor string) ([]client.Delivery, string, error) {
+		page, err := s.Deliveries(s.soon(), c.Webhook, "failed", cursor)
+		return page.Deliveries, page.Next, advise(err, noSuchWebhook)
 	})
+	n := 0
+	for _, d := range failed {
+		switch err := s.Redeliver(s.soon(), c.Webhook, d.ID); {
+		case client.Is(err, codeNotFound): // it is listed no more since the page was read
+		case err != nil:
+			return fmt.Errorf("%d are tried again, then: %w", n, advise(err, noSuchWebhook))
+		default:
+			n++
+		}
+	}
+	return s.done(err, "%d are tried again.", n)
 }
 
 // Run posts a ping.
-func (c *webhookTest) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		p, err := o.PingWebhook(ctx, c.Webhook)
-		switch {
-		case err != nil:
-			return advise(err, noSuchWebhook)
-		case c.JSON:
-			return s.printJSON(p)
-		case !p.Arrived:
-			return fmt.Errorf("the ping did not arrive: %s", p.LastError)
-		}
-		s.printf("The ping arrived: %d after %d ms.\n", p.LastStatus, p.TookMS)
-		return nil
-	})
+func (c *webhookTest) Run(s *session) error {
+	p, err := s.PingWebhook(s.soon(), c.Webhook)
+	if err == nil && !p.Arrived && !c.JSON {
+		return fmt.Errorf("the ping did not arrive: %s", p.LastError)
+	}
+	return s.answer(p, advise(err, noSuchWebhook), func() { s.printf("The ping arrived: %d after %d ms.\n", p.LastStatus, p.TookMS) })
 }

@@ -2,11 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -53,44 +53,28 @@ type workerResume struct{ workerNamed }
 type workerExit struct{ workerNamed }
 
 // Run lists them.
-func (c *workerList) Run(s *shell) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		all, err := o.Workers(ctx)
-		if err != nil {
-			return advise(err, nil)
-		}
-		if c.JSON {
-			return s.printJSON(struct {
-				Workers []client.KnownWorker `json:"workers"`
-			}{all})
-		}
-		show.Workers(s.out, all, s.now())
-		return nil
-	})
+func (c *workerList) Run(s *session) error {
+	all, _, err := gather(0, func(cursor string) ([]client.KnownWorker, string, error) { return s.WorkersPage(s.soon(), cursor) })
+	return s.answer(client.WorkerList{Workers: all}, err, func() { show.Workers(s.out, all, s.now()) })
 }
 
 // Run drains it.
-func (c *workerDrain) Run(s *shell) error { return c.put(s, client.WorkerDraining) }
+func (c *workerDrain) Run(s *session) error { return c.put(s, client.WorkerDraining) }
 
 // Run quarantines it.
-func (c *workerQuarantine) Run(s *shell) error { return c.put(s, client.WorkerQuarantined) }
+func (c *workerQuarantine) Run(s *session) error { return c.put(s, client.WorkerQuarantined) }
 
 // Run takes drain and quarantine back.
-func (c *workerResume) Run(s *shell) error { return c.put(s, client.WorkerActive) }
+func (c *workerResume) Run(s *session) error { return c.put(s, client.WorkerActive) }
 
 // Run tells it to end.
-func (c *workerExit) Run(s *shell) error { return c.put(s, client.WorkerExiting) }
+func (c *workerExit) Run(s *session) error { return c.put(s, client.WorkerExiting) }
 
 // put brings the worker into a state and says what that means.
-func (c *workerNamed) put(s *shell, state client.WorkerState) error {
-	return c.ask(s, func(ctx context.Context, o *client.Operator) error {
-		now, err := o.SetWorker(ctx, c.ID, state, c.Why)
-		if err != nil {
-			return advise(err, hints{codeNotFound: "`stoker worker list` names those that were here in the last day"})
-		}
-		show.Worker(s.out, now)
-		return nil
-	})
+func (c *workerNamed) put(s *session, state client.WorkerState) error {
+	now, err := s.SetWorker(s.soon(), c.ID, state, c.Why)
+	err = advise(err, hints{codeNotFound: "`stoker worker list` names those that were here in the last day"})
+	return s.answer(now, err, func() { show.Worker(s.out, now) })
 }
 
 // workerGrace is how long pictures in work may take to finish after SIGTERM; a picture takes well under a second.
@@ -133,16 +117,19 @@ func (c *workerRun) Run(s *shell) error {
 	if cluster.WorkerToken == "" {
 		return errors.New("no worker token: it is in operator.toml, or in STOKER_WORKER_TOKEN")
 	}
-	presets, err := c.presets()
-	if err != nil {
-		return err
+	known := picture.Presets()
+	if len(c.Presets) == 0 {
+		c.Presets = known // what it does not know it could only refuse
+	}
+	for _, name := range c.Presets {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("--presets %s: the sample worker knows %s", name, strings.Join(known, ", "))
+		}
 	}
 	if c.Slots < 0 {
 		return fmt.Errorf("--slots %d: give 1 or more", c.Slots)
 	}
-	if c.Slots == 0 {
-		c.Slots = runtime.GOMAXPROCS(0)
-	}
+	c.Slots = cmp.Or(c.Slots, runtime.GOMAXPROCS(0))
 	if c.ID == "" {
 		host, err := os.Hostname()
 		if err != nil {
@@ -156,24 +143,10 @@ func (c *workerRun) Run(s *shell) error {
 	}
 	hand := &retoucher{delay: c.Delay, log: log}
 	w := client.Worker{
-		Cluster: cluster, ID: c.ID, Presets: presets, Slots: c.Slots, Grace: workerGrace, Log: log,
-		Spool: c.Spool, Loaded: hand.warm.list, Handle: hand.handle, Reads: picture.Types(), MaxMegapixels: picture.MaxPixels >> 20,
+		Cluster: cluster, ID: c.ID, Presets: c.Presets, Slots: c.Slots, Grace: workerGrace, Log: log,
+		Spool: c.Spool, Loaded: hand.loaded, Handle: hand.handle, Reads: picture.Types(), MaxMegapixels: picture.MaxPixels >> 20,
 	}
 	return w.Run(s.ctx)
-}
-
-// presets are those asked for, or all that the sample worker can do: what it did not know it could only refuse.
-func (c *workerRun) presets() ([]string, error) {
-	known := picture.Presets()
-	if len(c.Presets) == 0 {
-		return known, nil
-	}
-	for _, name := range c.Presets {
-		if !strings.Contains(" "+strings.Join(known, " ")+" ", " "+name+" ") {
-			return nil, fmt.Errorf("--presets %s: the sample worker knows %s", name, strings.Join(known, ", "))
-		}
-	}
-	return c.Presets, nil
 }
 
 // largestInput bounds an input file in memory. The cluster's own limit for uploads is usually far below.
@@ -186,7 +159,17 @@ const pictureDone = "picture done"
 type retoucher struct {
 	delay time.Duration
 	log   *slog.Logger
-	warm  warm
+	warm  sync.Map // its keys are presets
+}
+
+// loaded returns the presets that the sample worker has made a picture of. It loads no models, so this is a pretence; but it lets a
+// cluster of sample workers show the queue's affinity.
+func (r *retoucher) loaded() (presets []string) {
+	for name := range r.warm.Range {
+		presets = append(presets, name.(string))
+	}
+	slices.Sort(presets)
+	return presets
 }
 
 // handle makes one picture: download, edit, upload result and preview. What is the picture's or the rule's fault is final, all else is
@@ -208,7 +191,7 @@ func (r *retoucher) handle(ctx context.Context, item *client.Item) (client.Resul
 		}
 		return client.Result{}, err
 	}
-	r.warm.add(item.Preset)
+	r.warm.Store(item.Preset, true)
 	item.Progress(60)
 	if err := pause(ctx, r.delay); err != nil {
 		return client.Result{}, err
@@ -249,15 +232,13 @@ func edit(input []byte, item *client.Item) (output, preview []byte, err error) {
 	return full.Bytes(), small.Bytes(), nil
 }
 
-// pause waits, unless the item is to be dropped.
+// pause waits, unless ctx ends first.
 func pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -278,27 +259,4 @@ func (b *bounded) Write(p []byte) (int, error) {
 		return 0, errTooLarge
 	}
 	return b.Buffer.Write(p)
-}
-
-// warm are the presets that the sample worker has made a picture of. It loads no models, so this is a pretence; but it lets a
-// cluster of sample workers show the queue's affinity. The zero value is empty. Safe for concurrent use.
-type warm struct {
-	mu      sync.Mutex
-	presets map[string]bool
-}
-
-func (w *warm) add(preset string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.presets == nil {
-		w.presets = map[string]bool{}
-	}
-	w.presets[preset] = true
-}
-
-// list names them in order.
-func (w *warm) list() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Sorted(maps.Keys(w.presets))
 }

@@ -3,7 +3,6 @@ package config
 import (
 	"bytes"
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,19 +35,15 @@ func Load(from Source) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	var wrong []error
-	for _, f := range fields {
+	var wrong faults
+	for _, k := range Keys {
 		if from.Env != nil {
-			if text, ok := from.Env(f.env); ok && text != "" { // an empty variable is how compose files write "not set"
-				if err := f.set(&c, text); err != nil {
-					wrong = append(wrong, fmt.Errorf("%s: %w", f.env, err))
-				}
+			if text, _ := from.Env(k.env); text != "" { // an empty variable is how compose files write "not set"
+				wrong.add(k.env, k.set(&c, text))
 			}
 		}
-		if text, ok := from.Flags[f.key]; ok {
-			if err := f.set(&c, text); err != nil {
-				wrong = append(wrong, fmt.Errorf("--%s: %w", f.flag, err))
-			}
+		if text, ok := from.Flags[k.Name]; ok {
+			wrong.add("--"+k.Flag, k.set(&c, text))
 		}
 	}
 	if len(wrong) > 0 {
@@ -73,13 +69,17 @@ func readFile(path string) (Config, error) {
 	if err := Decode(path, text, &c); err != nil {
 		return Config{}, err
 	}
-	c.defaults()
-	for _, p := range c.paths() {
+	for _, k := range Keys {
+		if text := k.Tag.Get("default"); text != "" && reflect.ValueOf(c).FieldByIndex(k.at).IsZero() {
+			err = errors.Join(err, k.set(&c, text))
+		}
+	}
+	for _, p := range []*string{&c.Data, &c.CA, &c.Cert, &c.Key, &c.SealKey, &c.TLSCert, &c.TLSKey} {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(filepath.Dir(path), *p)
 		}
 	}
-	return c, nil
+	return c, err
 }
 
 // Decode reads TOML strictly, in any encoding that package textfile knows: keys that into does not have are refused, each with its
@@ -90,8 +90,7 @@ func Decode(path string, text []byte, into any) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	err = toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(into)
-	var unknown *toml.StrictMissingError
-	if errors.As(err, &unknown) {
+	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		var all []error
 		for _, e := range unknown.Errors {
 			line, _ := e.Position()
@@ -99,8 +98,7 @@ func Decode(path string, text []byte, into any) error {
 		}
 		return errors.Join(all...)
 	}
-	var broken *toml.DecodeError
-	if errors.As(err, &broken) {
+	if broken, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, column := broken.Position()
 		if key := broken.Key(); len(key) > 0 && strings.Contains(broken.Error(), "cannot decode") && wanted(reflect.TypeOf(into), key) != "" {
 			return fmt.Errorf("%s:%d:%d: %s", path, line, column, wanted(reflect.TypeOf(into), key))
@@ -129,11 +127,12 @@ func wanted(t reflect.Type, key []string) string {
 		case reflect.Map:
 			t = t.Elem()
 		case reflect.Struct:
-			f, ok := fieldOf(t, part)
-			if !ok {
+			fields := reflect.VisibleFields(t)
+			i := slices.IndexFunc(fields, func(f reflect.StructField) bool { return strings.EqualFold(f.Tag.Get("toml"), part) })
+			if i < 0 {
 				return ""
 			}
-			t = f.Type
+			t = fields[i].Type
 		default:
 			return ""
 		}
@@ -157,23 +156,24 @@ func wanted(t reflect.Type, key []string) string {
 	return fmt.Sprintf("%s wants %s, as in %s = %s", strings.Join(key, "."), what, name, example)
 }
 
-func fieldOf(t reflect.Type, key string) (reflect.StructField, bool) {
-	for _, f := range reflect.VisibleFields(t) {
-		if strings.EqualFold(f.Tag.Get("toml"), key) {
-			return f, true
-		}
-	}
-	return reflect.StructField{}, false
-}
-
 // maxUploadMB bounds max_upload_mb: beyond it an upload outlives every deadline on the way.
 const maxUploadMB = 1024
 
 // leastFreeMB is the least min_free_mb: a sixteenth of it takes the last flush of the state.
 const leastFreeMB = 64
 
-// named is a key and what it was set to.
-type named struct{ key, value string }
+// faults collects what is wrong, so that all is told at once.
+type faults []error
+
+// add notes a key's error, if it has one.
+func (f *faults) add(key string, err error) { f.unless(err == nil, "%s: %w", key, err) }
+
+// unless notes a rule that does not hold.
+func (f *faults) unless(holds bool, format string, args ...any) {
+	if !holds {
+		*f = append(*f, fmt.Errorf(format, args...))
+	}
+}
 
 // nodeName is what a node may be called: it becomes a folder, a URL's part and a metric's label.
 var nodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
@@ -188,129 +188,88 @@ func CheckID(id string) error {
 
 // validate says everything that is wrong at once.
 func (c *Config) validate() error {
-	var wrong []error
-	complain := func(key, format string, args ...any) {
-		wrong = append(wrong, fmt.Errorf("%s: %w", key, fmt.Errorf(format, args...)))
+	var wrong faults
+	wrong.unless(c.ID != "", `id: is missing: name this node, as in id = "n1"`)
+	if c.ID != "" {
+		wrong.add("id", CheckID(c.ID))
 	}
-	if c.ID == "" {
-		complain("id", "is missing: name this node, as in id = \"n1\"")
-	} else if err := CheckID(c.ID); err != nil {
-		complain("id", "%w", err)
+	wrong.add("http", checkAddr(c.HTTP, false))
+	wrong.add("cluster", checkAddr(c.Cluster, false))
+	wrong.unless(c.HTTP != c.Cluster, "cluster: %s is the public port's address too: choose another port", c.Cluster)
+	wrong.unless(c.PublicURL == "" || bare(ParseURL(c.PublicURL)), "public_url: %q: write scheme and host only, as in https://photos.example.org", c.PublicURL)
+	wrong.unless(c.OTLPEndpoint == "" || ParseURL(c.OTLPEndpoint) != nil,
+		"otlp_endpoint: %q: write a collector's base address, as in http://127.0.0.1:4318", c.OTLPEndpoint)
+	c.checkTLS(&wrong)
+	if c.Objects.Outside() {
+		c.Objects.validate(&wrong)
 	}
-	for _, a := range []named{{"http", c.HTTP}, {"cluster", c.Cluster}} {
-		if err := checkAddr(a.value, false); err != nil {
-			complain(a.key, "%w", err)
-		}
-	}
-	if c.HTTP == c.Cluster {
-		complain("cluster", "%s is the public port's address too: choose another port", c.Cluster)
-	}
-	if c.PublicURL != "" {
-		u, err := url.Parse(c.PublicURL)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
-			complain("public_url", "%q: write scheme and host only, as in https://photos.example.org", c.PublicURL)
-		}
-	}
-	if u, err := url.Parse(c.OTLPEndpoint); err != nil || c.OTLPEndpoint != "" && (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		complain("otlp_endpoint", "%q: write a collector's base address, as in http://127.0.0.1:4318", c.OTLPEndpoint)
-	}
-	wrong = append(wrong, c.checkTLS()...)
-	wrong = append(wrong, c.Objects.validate()...)
-	for _, h := range []named{{"admin_token_hash", c.AdminTokenHash}, {"worker_token_hash", c.WorkerTokenHash}} {
-		if _, err := parseHash(h.value); err != nil && !c.Joined {
-			complain(h.key, "%w", err)
-		}
-	}
-	if _, err := hex.DecodeString(c.CAKeySealed); err != nil {
-		complain("ca_key_sealed", "is not hex: copy the line that `stoker init` wrote")
-	}
+	c.firstSecrets(new(Secrets), &wrong)
 	for _, origin := range c.CORSOrigins {
 		u, err := url.Parse(strings.TrimSuffix(origin, ":*"))
-		if origin != "*" && (err != nil || u.Scheme == "" || u.Host == "" || u.Path != "" || u.RawQuery != "") {
-			complain("cors_origins", "%q: write an origin without a path, as in https://app.example.org, http://localhost:* for any port, or \"*\"", origin)
-		}
+		wrong.unless(origin == "*" || err == nil && u.Scheme != "" && u.Host != "" && u.Path == "" && u.RawQuery == "",
+			`cors_origins: %q: write an origin without a path, as in https://app.example.org, http://localhost:* for any port, or "*"`, origin)
 	}
-	if c.MaxUploadMB < 1 || c.MaxUploadMB > maxUploadMB {
-		complain("max_upload_mb", "%d: choose 1 to %d", c.MaxUploadMB, maxUploadMB)
-	}
+	wrong.unless(c.MaxUploadMB >= 1 && c.MaxUploadMB <= maxUploadMB, "max_upload_mb: %d: choose 1 to %d", c.MaxUploadMB, maxUploadMB)
 	for _, proxy := range c.TrustedProxies {
-		if _, err := ParseNetwork(proxy); err != nil {
-			complain("trusted_proxies", "%w", err)
-		}
+		_, err := ParseNetwork(proxy)
+		wrong.add("trusted_proxies", err)
 	}
-	if c.MinFreeMB < leastFreeMB {
-		complain("min_free_mb", "%d: choose at least %d: a quarter of it is kept for what must be written when nothing else is", c.MinFreeMB, leastFreeMB)
-	}
-	if c.LogStore != "boltdb" && c.LogStore != "wal" {
-		complain("log_store", "%q: choose wal, or boltdb, which writes more; see docs/performance.md", c.LogStore)
-	}
-	if c.BlobsMaxGB < 0 {
-		complain("blobs_max_gb", "%d: choose 0 for what the disk has, or how many GiB pictures may take", c.BlobsMaxGB)
-	}
-	if c.ScrubDays < 1 || c.ScrubDays > 365 {
-		complain("scrub_days", "%d: choose 1 to 365", c.ScrubDays)
-	}
-	if c.BackupTo != "" && !filepath.IsAbs(c.BackupTo) && !strings.HasPrefix(c.BackupTo, "s3://") {
-		complain("backup_to", "%q: write a folder's whole path, or s3://bucket/prefix", c.BackupTo)
-	}
-	if c.BackupKeep < 0 || c.BackupKeepDays < 0 {
-		complain("backup_keep", "a negative number keeps nothing: choose 0 to keep all")
-	}
-	if c.LogFormat != "text" && c.LogFormat != "json" {
-		complain("log_format", "%q: choose text or json", c.LogFormat)
-	}
-	if new(slog.Level).UnmarshalText([]byte(c.LogLevel)) != nil {
-		complain("log_level", "%q: choose debug, info, warn or error", c.LogLevel)
-	}
-	return errors.Join(append(wrong, c.checkMembers()...)...)
+	wrong.unless(c.MinFreeMB >= leastFreeMB,
+		"min_free_mb: %d: choose at least %d: a quarter of it is kept for what must be written when nothing else is", c.MinFreeMB, leastFreeMB)
+	wrong.unless(c.LogStore == "boltdb" || c.LogStore == "wal", "log_store: %q: choose wal, or boltdb, which writes more; see docs/performance.md", c.LogStore)
+	wrong.unless(c.BlobsMaxGB >= 0, "blobs_max_gb: %d: choose 0 for what the disk has, or how many GiB pictures may take", c.BlobsMaxGB)
+	wrong.unless(c.ScrubDays >= 1 && c.ScrubDays <= 365, "scrub_days: %d: choose 1 to 365", c.ScrubDays)
+	wrong.unless(c.BackupTo == "" || filepath.IsAbs(c.BackupTo) || strings.HasPrefix(c.BackupTo, "s3://"),
+		"backup_to: %q: write a folder's whole path, or s3://bucket/prefix", c.BackupTo)
+	wrong.unless(c.BackupKeep >= 0 && c.BackupKeepDays >= 0, "backup_keep: a negative number keeps nothing: choose 0 to keep all")
+	wrong.unless(c.LogFormat == "text" || c.LogFormat == "json", "log_format: %q: choose text or json", c.LogFormat)
+	wrong.unless(new(slog.Level).UnmarshalText([]byte(c.LogLevel)) == nil, "log_level: %q: choose debug, info, warn or error", c.LogLevel)
+	c.checkMembers(&wrong)
+	return errors.Join(wrong...)
 }
 
-func (c *Config) checkTLS() (wrong []error) {
-	if (c.TLSCert == "") != (c.TLSKey == "") {
-		wrong = append(wrong, errors.New("tls_cert: certificate and key belong together: set tls_cert and tls_key, or neither"))
-	}
-	if len(c.TLSACMEDomains) > 0 && c.TLSCert != "" {
-		wrong = append(wrong, errors.New("tls_acme_domains: there is a tls_cert: choose one of them"))
-	}
+func (c *Config) checkTLS(wrong *faults) {
+	wrong.unless((c.TLSCert == "") == (c.TLSKey == ""), "tls_cert: certificate and key belong together: set tls_cert and tls_key, or neither")
+	wrong.unless(len(c.TLSACMEDomains) == 0 || c.TLSCert == "", "tls_acme_domains: there is a tls_cert: choose one of them")
 	for _, domain := range c.TLSACMEDomains {
-		if net.ParseIP(domain) != nil || !strings.Contains(domain, ".") || strings.ContainsAny(domain, "*:/ ") {
-			wrong = append(wrong, fmt.Errorf("tls_acme_domains: %q: write a whole host name, as in photos.example.org", domain))
-		}
+		wrong.unless(net.ParseIP(domain) == nil && strings.Contains(domain, ".") && !strings.ContainsAny(domain, "*:/ "),
+			"tls_acme_domains: %q: write a whole host name, as in photos.example.org", domain)
 	}
-	if u, err := url.Parse(c.TLSACMEDirectory); err != nil || c.TLSACMEDirectory != "" && (u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		wrong = append(wrong, fmt.Errorf("tls_acme_directory: %q: write its URL, as in https://acme-v02.api.letsencrypt.org/directory", c.TLSACMEDirectory))
-	}
-	return wrong
+	wrong.unless(c.TLSACMEDirectory == "" || ParseURL(c.TLSACMEDirectory) != nil,
+		"tls_acme_directory: %q: write its URL, as in https://acme-v02.api.letsencrypt.org/directory", c.TLSACMEDirectory)
 }
 
-func (c *Config) checkMembers() (wrong []error) {
-	if len(c.Members) == 0 {
-		return []error{errors.New("members: none: list all nodes as [[members]], this one included")}
+func (c *Config) checkMembers(wrong *faults) {
+	wrong.unless(len(c.Members) > 0, "members: none: list all nodes as [[members]], this one included")
+	ids, keys := map[string]bool{}, map[string]string{} // keys by address
+	port := func(key, addr string) {
+		err := checkAddr(addr, true)
+		wrong.add(key, err)
+		wrong.unless(err != nil || keys[addr] == "", "%s: %s is %s too: each port of each node needs its own address", key, addr, keys[addr])
+		keys[addr] = key
 	}
-	ids, addrs := map[string]bool{}, map[string]string{}
 	for i, m := range c.Members {
 		where := fmt.Sprintf("members[%d]", i)
-		if err := CheckID(m.ID); err != nil {
-			wrong = append(wrong, fmt.Errorf("%s: %w", where, err))
-		}
-		if ids[m.ID] {
-			wrong = append(wrong, fmt.Errorf("%s: node id %q is listed twice", where, m.ID))
-		}
+		wrong.add(where, CheckID(m.ID))
+		wrong.unless(!ids[m.ID], "%s: node id %q is listed twice", where, m.ID)
 		ids[m.ID] = true
-		for _, a := range []named{{"cluster", m.Cluster}, {"http", m.HTTP}} {
-			if err := checkAddr(a.value, true); err != nil {
-				wrong = append(wrong, fmt.Errorf("%s.%s: %w", where, a.key, err))
-			} else if other, taken := addrs[a.value]; taken {
-				wrong = append(wrong, fmt.Errorf("%s.%s: %s is %s too: each port of each node needs its own address", where, a.key, a.value, other))
-			}
-			addrs[a.value] = where + "." + a.key
-		}
+		port(where+".cluster", m.Cluster)
+		port(where+".http", m.HTTP)
 	}
-	if c.ID != "" && !ids[c.ID] {
-		wrong = append(wrong, fmt.Errorf("members: this node, %s, is not among them: add it, or correct id", c.ID))
-	}
-	return wrong
+	wrong.unless(len(ids) == 0 || c.ID == "" || ids[c.ID], "members: this node, %s, is not among them: add it, or correct id", c.ID)
 }
+
+// ParseURL reads an http or https URL with a host; nil if text is none.
+func ParseURL(text string) *url.URL {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil
+	}
+	return u
+}
+
+// bare reports whether u is a URL without a path and a query.
+func bare(u *url.URL) bool { return u != nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == "" }
 
 // ParseNetwork reads an address or a network, as in 10.0.0.7 or 10.0.0.0/8.
 func ParseNetwork(text string) (netip.Prefix, error) {

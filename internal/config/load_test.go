@@ -83,17 +83,17 @@ cors_origins = ["https://file.example"]
 }
 
 func TestLoad_EveryKeyCanComeFromEnvironmentAndFlags(t *testing.T) {
-	for _, f := range fields {
+	for _, f := range Keys {
 		var c Config
 		text := "1" // a number, a truth and a word
-		if f.key == "members" {
+		if f.Name == "members" {
 			text = "n1=a:1=a:2"
 		}
 		if err := f.set(&c, text); err != nil {
-			t.Errorf("%s: %v", f.key, err)
+			t.Errorf("%s: %v", f.Name, err)
 		}
 		if reflect.ValueOf(c).FieldByIndex(f.at).IsZero() {
-			t.Errorf("%s was not set", f.key)
+			t.Errorf("%s was not set", f.Name)
 		}
 	}
 }

@@ -31,19 +31,9 @@ func (c Config) Secrets() (s Secrets, err error) {
 		return Secrets{}, fmt.Errorf("seal_key: %s: %w", c.SealKey, err)
 	}
 	s.SealKey, s.OldSealKeys = keys[0], keys[1:]
-	if c.Joined { // what follows is for a cluster that begins
-		return s, nil
-	}
-	if s.AdminToken, err = parseHash(c.AdminTokenHash); err != nil {
-		return Secrets{}, fmt.Errorf("admin_token_hash: %w", err)
-	}
-	if s.WorkerToken, err = parseHash(c.WorkerTokenHash); err != nil {
-		return Secrets{}, fmt.Errorf("worker_token_hash: %w", err)
-	}
-	if s.SealedCA, err = hex.DecodeString(c.CAKeySealed); err != nil {
-		return Secrets{}, fmt.Errorf("ca_key_sealed: %w", err)
-	}
-	return s, nil
+	var wrong faults
+	c.firstSecrets(&s, &wrong)
+	return s, errors.Join(wrong...)
 }
 
 // ParseSealKeys reads a seal key file: a key a line, newest first; lines that begin with # are comments.
@@ -67,12 +57,19 @@ func ParseSealKeys(text []byte) (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// parseHash reads "sha256:" and 64 hex digits.
-func parseHash(text string) (sum [32]byte, err error) {
-	digits, ok := strings.CutPrefix(text, "sha256:")
-	raw, err := hex.DecodeString(digits)
-	if !ok || err != nil || len(raw) != len(sum) {
-		return sum, errors.New("must be sha256: and 64 hex digits, as `stoker init` wrote it")
+// firstSecrets decodes what a cluster begins with. A node that joined needs none of it.
+func (c Config) firstSecrets(s *Secrets, wrong *faults) {
+	hash := func(key, text string) (sum [32]byte) {
+		digits, ok := strings.CutPrefix(text, "sha256:")
+		raw, err := hex.DecodeString(digits)
+		wrong.unless(ok && err == nil && len(raw) == len(sum), "%s: must be sha256: and 64 hex digits, as `stoker init` wrote it", key)
+		copy(sum[:], raw)
+		return sum
 	}
-	return [32]byte(raw), nil
+	sealedCA, err := hex.DecodeString(c.CAKeySealed)
+	if !c.Joined {
+		s.AdminToken, s.WorkerToken = hash("admin_token_hash", c.AdminTokenHash), hash("worker_token_hash", c.WorkerTokenHash)
+		s.SealedCA = sealedCA
+	}
+	wrong.unless(err == nil, "ca_key_sealed: is not hex: copy the line that `stoker init` wrote")
 }

@@ -91,9 +91,7 @@ func (e *examination) hear(ctx context.Context) {
 		} else {
 			e.others = append(e.others, h)
 		}
-	}
-	for _, h := range append([]heard{e.own}, e.others...) {
-		if e.status == nil && h.err == nil {
+		if h.err == nil && h.Status != nil && (e.status == nil || h.ID == e.ID) {
 			e.status = h.Status
 		}
 	}
@@ -126,16 +124,13 @@ func wrong(check, level, remedy, format string, args ...any) []show.Finding {
 
 // cause is an error without what was to be done when it came up: the finding says that.
 func cause(err error) string {
-	var ask *url.Error
-	if errors.As(err, &ask) {
+	if ask, ok := errors.AsType[*url.Error](err); ok {
 		err = ask.Err
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err
 	}
-	var call *os.SyscallError
-	if errors.As(err, &call) {
+	if call, ok := errors.AsType[*os.SyscallError](err); ok {
 		err = call.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

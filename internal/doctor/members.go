@@ -91,7 +91,7 @@ func (e *examination) publicURL(ctx context.Context) []show.Finding {
 	if e.PublicURL == "" {
 		return nil
 	}
-	if tls := e.TLSCert != "" || len(e.TLSACMEDomains) > 0; tls && strings.HasPrefix(e.PublicURL, "http:") {
+	if e.Scheme() == "https" && strings.HasPrefix(e.PublicURL, "http:") {
 		return wrong(check, show.Critical, "Write https:// in public_url.", "the public port speaks TLS, and %s sends apps there without", e.PublicURL)
 	}
 	if e.status == nil {

@@ -13,7 +13,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"slices"
@@ -109,7 +108,6 @@ func (a *Authority) SignNode(public crypto.PublicKey, id string, hosts []string,
 	return sign(template, a.Cert, public, a.key)
 }
 
-// sign gives the template a random serial number and signs it.
 // Issue makes a key, in PEM, and node id's certificate for it: for whoever holds CA and node in one hand.
 func (a *Authority) Issue(id string, hosts []string, now time.Time, life time.Duration) (cert *x509.Certificate, key []byte, err error) {
 	private, err := NewKey()
@@ -123,12 +121,8 @@ func (a *Authority) Issue(id string, hosts []string, now time.Time, life time.Du
 	return cert, key, err
 }
 
+// sign signs a template, to which package x509 gives a random serial number.
 func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, err
-	}
-	template.SerialNumber = serial
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)
 	if err != nil {
 		return nil, err

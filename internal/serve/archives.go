@@ -23,10 +23,10 @@ import (
 
 // archives are the commands that work on backups and data folders, no cluster
 // running.
-var archives = cli.Archives{Save: saveArchive, Verify: verifyArchive, Restore: restoreArchive, Survive: survive}
+var archives = cli.Archives{Save: saveArchive, Verify: verifyArchive, Restore: restoreArchive, Recover: recoverNode}
 
-func saveArchive(ctx context.Context, to cli.Place, name string, from io.Reader) (show.BackupArchive, error) {
-	place, err := backup.ParsePlace(to.To, backup.S3{Endpoint: to.S3Endpoint, Region: to.S3Region, AccessKey: to.S3Access, SecretKey: to.S3})
+func saveArchive(ctx context.Context, to, name, s3Endpoint, s3Region string, from io.Reader) (show.BackupArchive, error) {
+	place, err := backup.ParsePlace(to, backupS3(s3Endpoint, s3Region))
 	if err != nil {
 		return show.BackupArchive{}, err
 	}
@@ -34,9 +34,51 @@ func saveArchive(ctx context.Context, to cli.Place, name string, from io.Reader)
 	return describe(c), err
 }
 
-func verifyArchive(file io.Reader) (show.BackupArchive, error) {
+// backupS3 returns an S3 with the keys of the environment.
+func backupS3(endpoint, region string) backup.S3 {
+	return backup.S3{Endpoint: endpoint, Region: region, AccessKey: os.Getenv("STOKER_BACKUP_S3_ACCESS_KEY"), SecretKey: os.Getenv("STOKER_BACKUP_S3_SECRET_KEY")}
+}
+
+func verifyArchive(path string) (show.BackupArchive, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return show.BackupArchive{}, err
+	}
+	defer file.Close()
 	r, err := backup.Verify(file, "")
-	return describeState(r), err
+	if err != nil {
+		return show.BackupArchive{}, fmt.Errorf("%s is not good: %w", path, err)
+	}
+	return describeState(r), nil
+}
+
+// recoverNode makes a cluster of one of a data folder whose other nodes are gone.
+func recoverNode(c config.Config, confirm func(cli.Left) error) (epoch uint64, err error) {
+	s, err := node.OpenSurvivor(c.Data)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	v := s.View()
+	left := cli.Left{ClusterID: v.ClusterID(), Epoch: v.Epoch(), Voters: s.Voters, LastLog: s.LastLog, Wall: s.Wall}
+	if check, err := v.Check(); err == nil {
+		left.Users, left.Jobs = check.Users, check.Jobs
+	}
+	for o := range v.Objects() {
+		left.Objects++
+		f, err := objects.OpenBlob(filepath.Join(c.Data, "blobs"), objects.BlobOf(o))
+		if err != nil {
+			left.Missing++
+			continue
+		}
+		f.Close()
+	}
+	v.Close()
+	if err := confirm(left); err != nil {
+		return 0, err
+	}
+	e, err := s.Recover(c.ID, time.Now())
+	return e.Epoch, err
 }
 
 // describe gives an archive as the command line prints it.
@@ -57,7 +99,12 @@ func describeState(r backup.Report) show.BackupArchive {
 
 // restoreArchive makes the data folders of the nodes in the order. The new
 // cluster's CA and tokens are in their configuration, as `stoker init` makes it.
-func restoreArchive(file io.Reader, o cli.RestoreOrder) (cli.Reborn, error) {
+func restoreArchive(path string, o cli.RestoreOrder) (cli.Reborn, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return cli.Reborn{}, err
+	}
+	defer file.Close()
 	secrets, err := o.Nodes[0].Secrets()
 	if err != nil {
 		return cli.Reborn{}, err
@@ -89,45 +136,6 @@ func restoreArchive(file io.Reader, o cli.RestoreOrder) (cli.Reborn, error) {
 	return out, nil
 }
 
-// survivor is a data folder whose other nodes are gone.
-type survivor struct {
-	*node.Survivor
-	blobs string
-}
-
-func survive(data string) (cli.Survivor, error) {
-	s, err := node.OpenSurvivor(data)
-	if err != nil {
-		return nil, err
-	}
-	return survivor{s, filepath.Join(data, "blobs")}, nil
-}
-
-// Found counts what is there, pictures too.
-func (s survivor) Found() cli.Left {
-	v := s.View()
-	defer v.Close()
-	left := cli.Left{ClusterID: v.ClusterID(), Epoch: v.Epoch(), Voters: s.Voters, LastLog: s.LastLog, Wall: s.Wall}
-	if c, err := v.Check(); err == nil {
-		left.Users, left.Jobs = c.Users, c.Jobs
-	}
-	for o := range v.Objects() {
-		left.Objects++
-		f, err := objects.OpenBlob(s.blobs, objects.BlobOf(o))
-		if err != nil {
-			left.Missing++
-			continue
-		}
-		f.Close()
-	}
-	return left
-}
-
-func (s survivor) Recover(id string) (uint64, error) {
-	e, err := s.Survivor.Recover(id, time.Now())
-	return e.Epoch, err
-}
-
 // keeper makes the scheduled backups of a node; its configuration is looked at
 // before the node starts.
 func keeper(c config.Config, log *slog.Logger) (*backup.Keeper, error) {
@@ -148,10 +156,7 @@ func keeper(c config.Config, log *slog.Logger) (*backup.Keeper, error) {
 	case c.BackupTo == "":
 		return nil, fmt.Errorf("backup_schedule = %q, and no place for the backups: set backup_to too, to a folder's whole path or s3://bucket/prefix", schedule)
 	}
-	s3 := backup.S3{
-		Endpoint: c.BackupS3Endpoint, Region: c.BackupS3Region,
-		AccessKey: os.Getenv("STOKER_BACKUP_S3_ACCESS_KEY"), SecretKey: os.Getenv("STOKER_BACKUP_S3_SECRET_KEY"),
-	}
+	s3 := backupS3(c.BackupS3Endpoint, c.BackupS3Region)
 	inBucket := strings.HasPrefix(c.BackupTo, "s3://")
 	probe := s3
 	if inBucket { // the keys may be secrets of the cluster, which is not running yet

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +23,7 @@ type anteroom struct {
 	silent  atomic.Pointer[[]string] // members that are not there yet
 	port    *net.TCPListener
 	server  http.Server
-	stopped chan struct{}
+	serving sync.WaitGroup
 }
 
 // lent is a port that a server leaves when it is closed, and that listens on.
@@ -32,25 +33,20 @@ type lent struct{ *net.TCPListener }
 func (l lent) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
 func openAnteroom(c config.Config, port *net.TCPListener) *anteroom {
-	a := &anteroom{node: c.ID, port: port, stopped: make(chan struct{})}
+	a := &anteroom{node: c.ID, port: port}
 	a.server = http.Server{Handler: a, ReadHeaderTimeout: 5 * time.Second}
 	if len(c.TLSACMEDomains) > 0 { // without the cluster there is no certificate
-		close(a.stopped)
 		return a
 	}
 	var door net.Listener = lent{port}
 	if c.TLSCert != "" {
 		cert, err := tls.LoadX509KeyPair(c.TLSCert, c.TLSKey)
 		if err != nil {
-			close(a.stopped)
 			return a // the node says so itself, in a moment
 		}
 		door = tls.NewListener(door, &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12})
 	}
-	go func() {
-		defer close(a.stopped)
-		_ = a.server.Serve(door) // it ends when it is closed
-	}()
+	a.serving.Go(func() { _ = a.server.Serve(door) }) // it ends when it is closed
 	return a
 }
 
@@ -87,6 +83,6 @@ func (a *anteroom) await(silent []string) { a.silent.Store(&silent) }
 // close leaves the port to the node.
 func (a *anteroom) close() error {
 	err := a.server.Close()
-	<-a.stopped
+	a.serving.Wait()
 	return errors.Join(err, a.port.SetDeadline(time.Time{}))
 }

@@ -57,10 +57,8 @@ func Found(p Plan) (Cluster, error) {
 	if err := p.free(files); err != nil {
 		return Cluster{}, err
 	}
-	for _, f := range files {
-		if err := f.write(); err != nil {
-			return Cluster{}, fmt.Errorf("init: %w", err)
-		}
+	if err := write(files); err != nil {
+		return Cluster{}, fmt.Errorf("init: %w", err)
 	}
 	return Cluster{Nodes: p.Nodes, Out: p.Out, Operator: filepath.Join(p.Out, "operator.toml")}, nil
 }
@@ -92,9 +90,19 @@ func (p Plan) check() error {
 
 // file is one to be written.
 type file struct {
-	path   string
-	secret bool
-	text   []byte
+	path string
+	mode os.FileMode
+	text []byte
+}
+
+// identity returns the files by which a node and the others know each other. All are PEM.
+func identity(dir string, ca, cert, key []byte) []file {
+	return []file{{filepath.Join(dir, "ca.crt"), 0o644, ca}, {filepath.Join(dir, "node.crt"), 0o644, cert}, {filepath.Join(dir, "node.key"), 0o600, key}}
+}
+
+// WriteIdentity replaces ca.crt, node.crt and node.key in dir.
+func WriteIdentity(dir string, ca, cert, key []byte) error {
+	return write(identity(dir, ca, cert, key))
 }
 
 // files makes the whole content, keys included, in memory.
@@ -119,20 +127,20 @@ func (p Plan) files(now time.Time) ([]file, error) {
 	}
 	tokens := operatorTokens{admin: "adm_" + strings.ToLower(rand.Text()), worker: "wrk_" + strings.ToLower(rand.Text())}
 	var files []file
+	var endpoints []string
 	for _, n := range p.Nodes {
-		cert, key, err := pair(ca, n, now)
+		cert, key, err := ca.Issue(n.ID, []string{n.Host}, now, pki.NodeLife)
 		if err != nil {
 			return nil, fmt.Errorf("certificate of node %s: %w", n.ID, err)
 		}
 		dir := filepath.Join(p.Out, n.ID)
+		endpoints = append(endpoints, n.Endpoint())
+		files = append(files, identity(dir, caPEM, pki.EncodeCerts(cert), key)...)
 		files = append(files,
-			file{filepath.Join(dir, "ca.crt"), false, caPEM},
-			file{filepath.Join(dir, "node.crt"), false, cert},
-			file{filepath.Join(dir, "node.key"), true, key},
-			file{filepath.Join(dir, "seal.key"), true, p.SealKeys},
-			file{filepath.Join(dir, "stoker.toml"), true, nodeFile(p.Nodes, n, tokens, sealed, p.CORSOrigins)})
+			file{filepath.Join(dir, "seal.key"), 0o600, p.SealKeys},
+			file{filepath.Join(dir, "stoker.toml"), 0o600, nodeFile(p.Nodes, n, tokens, sealed, p.CORSOrigins)})
 	}
-	return append(files, file{filepath.Join(p.Out, "operator.toml"), true, operatorFile(p.Nodes, tokens, caPEM)}), nil
+	return append(files, file{filepath.Join(p.Out, "operator.toml"), 0o600, OperatorFile(endpoints, tokens.admin, tokens.worker, caPEM)}), nil
 }
 
 // free refuses to write over keys that may be in use.
@@ -154,42 +162,31 @@ func (p Plan) free(files []file) error {
 	return nil
 }
 
-// write replaces the file as a whole; what was there before lends it neither content nor permissions.
-func (f file) write() error {
-	if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
-		return err
+// write replaces each file as a whole; what was there before lends it neither content nor permissions.
+func write(files []file) error {
+	for _, f := range files {
+		if err := os.MkdirAll(filepath.Dir(f.path), 0o700); err != nil {
+			return err
+		}
+		next := f.path + ".new"
+		if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		if err := os.WriteFile(next, f.text, f.mode); err != nil {
+			return err
+		}
+		if err := os.Rename(next, f.path); err != nil {
+			return err
+		}
 	}
-	mode := os.FileMode(0o644)
-	if f.secret {
-		mode = 0o600
-	}
-	next := f.path + ".new"
-	if err := os.Remove(next); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	if err := os.WriteFile(next, f.text, mode); err != nil {
-		return err
-	}
-	return os.Rename(next, f.path)
+	return nil
 }
 
 // hash is how a node knows a token.
-func hash(token string) string {
-	sum := sha256.Sum256([]byte(token))
-	return "sha256:" + hex.EncodeToString(sum[:])
-}
+func hash(token string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(token))) }
 
 // caPurpose is what the sealed CA key is bound to. A running cluster opens it under the same name.
 const caPurpose = "ca"
-
-// pair makes a node's certificate and key, PEM.
-func pair(ca *pki.Authority, n Node, now time.Time) (cert, key []byte, err error) {
-	signed, key, err := ca.Issue(n.ID, []string{n.Host}, now, pki.NodeLife)
-	if err != nil {
-		return nil, nil, err
-	}
-	return pki.EncodeCerts(signed), key, nil
-}
 
 // seal is the CA's private key (PKCS #8 PEM) under the seal key: nonce, then ciphertext and tag.
 func seal(ca *pki.Authority, sealKey []byte) ([]byte, error) {
@@ -279,15 +276,6 @@ func nodeFile(all []Node, n Node, tokens operatorTokens, sealedCA []byte, origin
 	return []byte(b.String())
 }
 
-// operatorFile is an operator.toml.
-func operatorFile(all []Node, tokens operatorTokens, caPEM []byte) []byte {
-	var endpoints []string
-	for _, n := range all {
-		endpoints = append(endpoints, n.Endpoint())
-	}
-	return OperatorFile(endpoints, tokens.admin, tokens.worker, caPEM)
-}
-
 // OperatorFile is an operator.toml; without a worker's token it is an operator's alone.
 func OperatorFile(endpoints []string, admin, worker string, caPEM []byte) []byte {
 	var b strings.Builder
@@ -354,14 +342,11 @@ func ParseNode(text string) (Node, error) {
 	if net.ParseIP(n.Host) == nil && !hostName.MatchString(n.Host) {
 		return Node{}, fmt.Errorf("node %q: %q is no host name or address", text, n.Host)
 	}
-	part := strings.Split(strings.TrimPrefix(ports, ":"), ":")
+	part := strings.Split(ports, ":")[1:]
 	if len(part) > 2 {
 		return Node{}, fmt.Errorf("node %q: at most two ports; an IPv6 address goes in brackets", text)
 	}
 	for i, to := range []*int{&n.HTTP, &n.Cluster}[:len(part)] {
-		if ports == "" {
-			break
-		}
 		port, err := strconv.Atoi(part[i])
 		if err != nil || port < 1 || port > 65535 {
 			return Node{}, fmt.Errorf("node %q: port %q must be 1 to 65535", text, part[i])
@@ -378,17 +363,14 @@ func (n Node) at(port int) string { return net.JoinHostPort(n.Host, strconv.Itoa
 
 // listen is the address to bind a port to.
 func (n Node) listen(port int) string {
-	host := n.Listen
-	if ip := net.ParseIP(n.Host); host == "" && ip.IsLoopback() {
+	host := "0.0.0.0"
+	switch {
+	case net.ParseIP(n.Host).IsLoopback():
 		host = n.Host // what is made for this machine is for nobody else
-	} else if host == "" && n.Host == "localhost" {
+	case n.Host == "localhost":
 		host = "127.0.0.1"
+	case strings.Contains(n.Host, ":"): // an IPv6 address: :: takes both families
+		host = "::"
 	}
-	if host == "" {
-		host = "0.0.0.0"
-		if strings.Contains(n.Host, ":") { // an IPv6 address: :: takes both families
-			host = "::"
-		}
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port))
+	return net.JoinHostPort(cmp.Or(n.Listen, host), strconv.Itoa(port))
 }

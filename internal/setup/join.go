@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net"
@@ -29,12 +30,7 @@ type Joined struct {
 }
 
 // Folder is its data folder.
-func (j Join) Folder() string {
-	if j.Node.Data != "" {
-		return j.Node.Data
-	}
-	return j.beside("data")
-}
+func (j Join) Folder() string { return cmp.Or(j.Node.Data, j.beside("data")) }
 
 func (j Join) beside(name string) string { return filepath.Join(filepath.Dir(j.Config), name) }
 
@@ -66,28 +62,20 @@ func (j Join) Write(got Joined) error {
 	for _, key := range got.SealKeys {
 		keys += hex.EncodeToString(key) + "\n"
 	}
-	for _, f := range []file{
-		{j.beside("ca.crt"), false, got.CA},
-		{j.beside("node.crt"), false, got.Cert},
-		{j.beside("node.key"), true, got.Key},
-		{j.beside("seal.key"), true, []byte(keys)},
-		{j.Config, true, nodeFile(all, j.Node, operatorTokens{}, nil, nil)},
-	} {
-		if err := f.write(); err != nil {
-			return fmt.Errorf("join: %w", err)
-		}
+	files := append(identity(filepath.Dir(j.Config), got.CA, got.Cert, got.Key),
+		file{j.beside("seal.key"), 0o600, []byte(keys)},
+		file{j.Config, 0o600, nodeFile(all, j.Node, operatorTokens{}, nil, nil)})
+	if err := write(files); err != nil {
+		return fmt.Errorf("join: %w", err)
 	}
 	return nil
 }
 
 // memberNode reads a member's addresses. What is in them goes into a TOML file.
 func memberNode(m config.Member) (Node, error) {
-	host, cluster, err := split(m.Cluster)
-	if err != nil {
-		return Node{}, fmt.Errorf("member %s: %w", m.ID, err)
-	}
-	_, public, err := split(m.HTTP)
-	if err != nil {
+	host, cluster, errCluster := split(m.Cluster)
+	_, public, errPublic := split(m.HTTP)
+	if err := cmp.Or(errCluster, errPublic); err != nil {
 		return Node{}, fmt.Errorf("member %s: %w", m.ID, err)
 	}
 	return Node{ID: m.ID, Host: host, HTTP: public, Cluster: cluster}, config.CheckID(m.ID)

@@ -1,27 +1,27 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
 // AccessKeys lists access keys to the object store.
-func AccessKeys(w io.Writer, keys []client.AccessKey, now time.Time) {
+func AccessKeys(w io.Writer, keys []client.AccessKey, at client.ObjectStore, now time.Time) {
+	if len(keys) == 0 {
+		fmt.Fprintln(w, "No access keys. `stoker key create --name NAME --read` makes one.")
+		return
+	}
 	t := Table(w, "name", "access key", "may", Spare("prefix"), Spare("made"), Spare("by"), "expires")
 	for _, k := range keys {
-		prefix := Plain(k.Prefix)
-		if prefix == "" {
-			prefix = "(all)"
-		}
-		t.AppendRow(table.Row{Plain(k.Name), k.AccessKey, k.Access, prefix, k.CreatedAt.UTC().Format(time.DateOnly), Plain(k.CreatedBy), accessUntil(k.ExpiresAt, k.Expired, now)})
+		t.Row(k.Name, k.AccessKey, k.Access, cmp.Or(k.Prefix, "(all)"), k.CreatedAt.UTC().Format(time.DateOnly), k.CreatedBy, either(k.Expired, "expired", expires(k.ExpiresAt, now)))
 	}
 	t.Render()
+	fmt.Fprintf(w, "For bucket %s at %s, region %s, path style.\n", at.Bucket, at.Endpoint, at.Region)
 }
 
 // AccessKeySettings are ready to be pasted where S3 clients look for them.
@@ -60,25 +60,12 @@ force_path_style = true
 	}
 }
 
-func accessUntil(at *time.Time, expired bool, now time.Time) string {
-	switch {
-	case expired:
-		return "expired"
-	case at != nil:
-		return "in " + Age(at.Sub(now))
-	}
-	return "never"
-}
-
 // AccessTokens lists tokens.
 func AccessTokens(w io.Writer, tokens []client.AccessToken, now time.Time) {
 	t := Table(w, "name", "for", "scope", Spare("made"), Spare("by"), "expires", "last used")
 	for _, k := range tokens {
-		by := k.CreatedBy
-		if by == "" {
-			by = "the cluster's beginning"
-		}
-		t.AppendRow(table.Row{Plain(k.Name), k.Kind, k.Scope, k.CreatedAt.UTC().Format(time.DateOnly), Plain(by), accessUntil(k.ExpiresAt, k.Expired, now), Ago(k.LastUsed, now)})
+		by := cmp.Or(k.CreatedBy, "the cluster's beginning")
+		t.Row(k.Name, k.Kind, k.Scope, k.CreatedAt.UTC().Format(time.DateOnly), by, either(k.Expired, "expired", expires(k.ExpiresAt, now)), Ago(k.LastUsed, now))
 	}
 	t.Render()
 	fmt.Fprintln(w, "\"Last used\" is to the minute, and since the nodes that answer were started.")

@@ -1,57 +1,14 @@
 package show
 
 import (
+	"cmp"
 	"encoding/csv"
-	"encoding/json"
 	"fmt"
 	"io"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
-
-// Writer takes rows out of the cluster.
-type Writer interface {
-	Write(client.AuditRow) error
-	Close() error // what is buffered; the file is the caller's
-}
-
-// JSON writes a row a line.
-func JSON(w io.Writer) Writer { return jsonLines{json.NewEncoder(w)} }
-
-type jsonLines struct{ to *json.Encoder }
-
-func (j jsonLines) Write(r client.AuditRow) error { return j.to.Encode(r) }
-func (jsonLines) Close() error                    { return nil }
-
-// CSV writes a table with a heading (RFC 4180).
-func CSV(w io.Writer) (Writer, error) {
-	c := csv.NewWriter(w)
-	return table4180{c, Cell(w)}, c.Write([]string{"id", "at", "who", "action", "subject", "detail", "code", "request_id"})
-}
-
-type table4180 struct {
-	to   *csv.Writer
-	cell func(string) string
-}
-
-func (t table4180) Write(r client.AuditRow) error {
-	row := []string{r.ID, r.At.UTC().Format(time.RFC3339Nano), r.Who, r.Action, r.Subject, r.Detail, r.Code, r.RequestID}
-	for i := range row {
-		row[i] = t.cell(row[i])
-	}
-	return t.to.Write(row)
-}
-
-func (t table4180) Close() error {
-	t.to.Flush()
-	return t.to.Error()
-}
-
-// detailWidth is where a detail is wrapped.
-const detailWidth = 40
 
 // Audit lists rows, which come newest first.
 func Audit(w io.Writer, page client.AuditPage) {
@@ -59,10 +16,9 @@ func Audit(w io.Writer, page client.AuditPage) {
 		fmt.Fprintln(w, "Nothing of that kind is in the audit log.")
 		return
 	}
-	t := Table(w, "at", "who", "action", "subject", "detail", Spare("outcome"), Spare("request"))
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 5, WidthMax: detailWidth}})
+	t := Table(w, "at", "who", "action", "subject", Text("detail", 40), Spare("outcome"), Spare("request"))
 	for _, r := range page.Rows {
-		t.AppendRow(table.Row{at(r), Plain(r.Who), Plain(r.Action), Plain(r.Subject), Plain(r.Detail), outcome(r), Plain(r.RequestID)})
+		t.Row(at(r), r.Who, r.Action, r.Subject, r.Detail, outcome(r), r.RequestID)
 	}
 	t.Render()
 	if page.Next != "" {
@@ -81,9 +37,17 @@ func Line(w io.Writer, r client.AuditRow) {
 
 func at(r client.AuditRow) string { return r.At.UTC().Format(time.DateTime) }
 
-func outcome(r client.AuditRow) string {
-	if r.Code == "" {
-		return "done"
+func outcome(r client.AuditRow) string { return cmp.Or(Plain(r.Code), "done") }
+
+// AuditCSV writes rows as CSV (RFC 4180), below a heading if that is asked for.
+func AuditCSV(w io.Writer, rows []client.AuditRow, heading bool) error {
+	var all [][]string
+	if heading {
+		all = append(all, []string{"id", "at", "who", "action", "subject", "detail", "code", "request_id"})
 	}
-	return Plain(r.Code)
+	cell := Cell(w)
+	for _, r := range rows {
+		all = append(all, mapped([]string{r.ID, r.At.UTC().Format(time.RFC3339Nano), r.Who, r.Action, r.Subject, r.Detail, r.Code, r.RequestID}, cell))
+	}
+	return csv.NewWriter(w).WriteAll(all)
 }

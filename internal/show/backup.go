@@ -5,10 +5,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/progress"
-	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -97,71 +93,14 @@ func Backups(w io.Writer, b client.Backups, now time.Time) {
 	if len(b.Backups) == 0 {
 		return
 	}
-	t := Table(w, "id", "age", Spare("entry"), "size", Spare("pictures"), "node", "where")
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 7, WidthMax: 70, WidthMaxEnforcer: text.WrapSoft}})
+	t := Table(w, "id", "age", Spare("entry"), "size", Spare("pictures"), "node", Text("where", 70))
 	for _, e := range b.Backups {
-		where := e.Place + "/" + e.File
-		if e.Error != "" {
-			where = "failed: " + e.Error
-		}
+		where := either(e.Error == "", e.Place+"/"+e.File, "failed: "+e.Error)
 		pictures := fmt.Sprint(e.Blobs)
 		if e.Missing > 0 {
 			pictures += fmt.Sprintf(" (%d missing)", e.Missing)
 		}
-		t.AppendRow(table.Row{e.ID, Age(now.Sub(e.At)), e.Index, Size(e.Bytes), pictures, Plain(e.Node), Plain(where)})
+		t.Row(e.ID, Age(now.Sub(e.At)), e.Index, Size(e.Bytes), pictures, e.Node, where)
 	}
 	t.Render()
-}
-
-// tell is how often a line says how far it is, where there is no terminal.
-const tell = 10 * time.Second
-
-// Watch gives a reader that shows how much of about total bytes has come, on w:
-// as a bar on a terminal, else as a line now and then. Call stop at the end.
-func Watch(w io.Writer, terminal bool, r io.Reader, total int64) (watched io.Reader, stop func()) {
-	if !terminal {
-		return &lines{r: r, w: w, total: total, next: time.Now().Add(tell)}, func() {}
-	}
-	p := progress.NewWriter()
-	p.SetOutputWriter(w)
-	p.SetUpdateFrequency(200 * time.Millisecond)
-	p.SetAutoStop(false)
-	t := &progress.Tracker{Message: "backup", Total: max(total, 1), Units: progress.UnitsBytes, AutoStopDisabled: true}
-	p.AppendTracker(t)
-	over := make(chan struct{})
-	go func() { defer close(over); p.Render() }()
-	return &bar{r: r, t: t}, func() {
-		t.MarkAsDone()
-		p.Stop()
-		<-over
-	}
-}
-
-type bar struct {
-	r io.Reader
-	t *progress.Tracker
-}
-
-func (b *bar) Read(p []byte) (int, error) {
-	n, err := b.r.Read(p)
-	b.t.Increment(int64(n))
-	return n, err
-}
-
-type lines struct {
-	r     io.Reader
-	w     io.Writer
-	n     int64
-	total int64
-	next  time.Time
-}
-
-func (l *lines) Read(p []byte) (int, error) {
-	n, err := l.r.Read(p)
-	l.n += int64(n)
-	if now := time.Now(); now.After(l.next) {
-		l.next = now.Add(tell)
-		fmt.Fprintf(l.w, "%s of about %s\n", Size(l.n), Size(l.total))
-	}
-	return n, err
 }

@@ -2,18 +2,14 @@ package show
 
 import (
 	"io"
-	"os"
 	"strconv"
 	"strings"
-
-	"golang.org/x/term"
 )
 
 // Cell gives how texts are written into the cells of a CSV that goes to w. A spreadsheet takes what begins with =, +, - or @ for a
 // formula, and runs it: an apostrophe before it keeps it text. Numbers stay numbers. On a terminal nothing is written raw.
 func Cell(w io.Writer) func(text string) string {
-	f, is := w.(*os.File)
-	terminal := is && term.IsTerminal(int(f.Fd()))
+	terminal := Terminal(w)
 	return func(text string) string {
 		if terminal {
 			text = Plain(text)

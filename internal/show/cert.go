@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -23,10 +21,6 @@ func Certificates(w io.Writer, c client.Certificates, now time.Time) {
 		if n.NotAfter != nil {
 			ends = n.NotAfter.UTC().Format(time.DateOnly)
 		}
-		var believes []string
-		for _, ca := range n.Trusts {
-			believes = append(believes, cut(ca))
-		}
 		switch {
 		case !n.Alive:
 			state = "does not answer"
@@ -37,12 +31,9 @@ func Certificates(w io.Writer, c client.Certificates, now time.Time) {
 		case c.Next != "" && n.Issuer == c.Next:
 			state = "done"
 		case c.Next != "":
-			state = "waited for"
-			if !slices.Contains(c.WaitingFor, n.ID) {
-				state = "ready"
-			}
+			state = either(slices.Contains(c.WaitingFor, n.ID), "waited for", "ready")
 		}
-		t.AppendRow(table.Row{Plain(n.ID), Plain(n.Subject), cut(n.Serial), cut(n.Issuer), ends, strings.Join(believes, " "), state})
+		t.Row(n.ID, n.Subject, cut(n.Serial), cut(n.Issuer), ends, strings.Join(mapped(n.Trusts, cut), " "), state)
 	}
 	t.Render()
 	switch {

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -16,19 +14,16 @@ func Disks(w io.Writer, d client.Disks, now time.Time) {
 	t := Table(w, "node", "blobs", Spare("size"), "missing", "rotten", "lost", Spare("to remove"), Spare("room"), "disk free", Spare("compared"), Spare("read again"))
 	for _, n := range d.Nodes {
 		if n.Error != "" {
-			t.AppendRow(table.Row{Plain(n.ID), "does not answer: " + Plain(n.Error)})
+			t.Row(n.ID, "does not answer: "+n.Error)
 			continue
 		}
-		t.AppendRow(table.Row{
-			Plain(n.ID), n.Blobs, Size(n.Bytes), n.Missing, n.Rotten, n.Lost, n.Unreferenced,
+		t.Row(
+			n.ID, n.Blobs, Size(n.Bytes), n.Missing, n.Rotten, n.Lost, n.Unreferenced,
 			Size(n.Room), Size(n.Free), ago(n.Walked, now), scrubbed(n, now),
-		})
+		)
 	}
 	t.Render()
-	copies := "every node, three at most"
-	if d.Replicas > 0 {
-		copies = Count(d.Replicas, "node")
-	}
+	copies := either(d.Replicas > 0, Count(d.Replicas, "node"), "every node, three at most")
 	fmt.Fprintf(w, "Each object comes to be held by %s.\n", copies)
 	for _, n := range d.Nodes {
 		if n.Lost > 0 {
@@ -41,12 +36,7 @@ func Disks(w io.Writer, d client.Disks, now time.Time) {
 	}
 }
 
-func ago(at, now time.Time) string {
-	if at.IsZero() {
-		return "not yet"
-	}
-	return Age(now.Sub(at)) + " ago"
-}
+func ago(at, now time.Time) string { return either(at.IsZero(), "not yet", Ago(&at, now)) }
 
 func scrubbed(n client.Disk, now time.Time) string {
 	if s := n.Scrub; s.Ended.Before(s.Began) {

@@ -3,8 +3,8 @@
 //   - access: who may do what: operators' and workers' tokens,
 //     and access keys to the object store.
 //   - audit: what operators did, and writes it out for whoever keeps records.
-//   - backup: backups and what became of them: tables, summaries, and how far one is.
-//   - cert: certificates of nodes, and writes them into a node's folder.
+//   - backup: backups and what became of them: tables and summaries.
+//   - cert: certificates of nodes.
 //   - disks: how the objects' files are on the nodes' disks.
 //   - doctor: what is wrong with a node's machine, and what to do about it.
 //   - job: jobs to the operator: a list, one with its items, its whole life, and what it waits for. It renders what
@@ -24,7 +24,7 @@
 // # Invariants
 //
 //   - What comes from workers and users is printed through [Plain]: an error message of a worker must not be able to move the
-//     operator's cursor or to fake a line of ours.
+//     operator's cursor or to fake a line of ours. [Sheet.Row] does it for every cell.
 //   - Nothing here asks for the time: who renders says when it is, so that a test can hold the table against a file.
 //   - access: No token's text is in a list: nobody but its owner has it.
 //   - audit: An export is complete and in order, or ends with an error: oldest first, each row once.

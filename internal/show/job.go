@@ -1,12 +1,10 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"io"
-	"strings"
 	"time"
-
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/akfldk1028/stoker/client"
 )
@@ -28,7 +26,7 @@ func Why(w io.Writer, e client.Explanation, now time.Time) {
 		line("held by", "%s: items %s, lease %s", Plain(l.Worker), Ranges(l.Items), l.LeaseID)
 	}
 	if e.NextTimer != nil {
-		line("next", "%s, %s", e.NextTimer.UTC().Format("2006-01-02 15:04:05 UTC"), jobUntil(e.NextTimer.Sub(now)))
+		line("next", "%s, %s", e.NextTimer.UTC().Format("2006-01-02 15:04:05 UTC"), either(e.NextTimer.After(now), expires(e.NextTimer, now), "which is now"))
 	}
 	if e.Position > 0 && e.ETA == nil && len(e.Leases) == 0 {
 		Say(w, "`stoker worker list` shows who is there to do it, `stoker queue` whether it is paused.")
@@ -53,18 +51,7 @@ func estimate(seconds *int) string {
 	return "starts in about " + Age(Seconds(float64(*seconds)))
 }
 
-// jobUntil says when the job's next deadline or back-off is over.
-func jobUntil(d time.Duration) string {
-	if d <= 0 {
-		return "which is now"
-	}
-	return "in " + Age(d)
-}
-
-const (
-	moment        = "2006-01-02 15:04:05.000"
-	jobErrorWidth = 56
-)
+const moment = "2006-01-02 15:04:05.000"
 
 // Jobs shows a stretch of the jobs. chosen says that not all were asked for.
 func Jobs(w io.Writer, page client.JobLines, chosen bool, now time.Time) {
@@ -78,10 +65,10 @@ func Jobs(w io.Writer, page client.JobLines, chosen bool, now time.Time) {
 	}
 	t := Table(w, "job", "user", Spare("preset"), "status", Spare("done"), Spare("failed"), "items", "created", Spare("retry of"))
 	for _, j := range page.Jobs {
-		t.AppendRow(table.Row{
-			j.JobID, j.UserID, Plain(j.Preset), j.Status, j.Progress.Done, j.Progress.Failed, j.Progress.Total,
+		t.Row(
+			j.JobID, j.UserID, j.Preset, j.Status, j.Progress.Done, j.Progress.Failed, j.Progress.Total,
 			Ago(&j.CreatedAt, now), j.RetryOf,
-		})
+		)
 	}
 	t.Render()
 	if page.Next != "" {
@@ -108,17 +95,13 @@ func Job(w io.Writer, j client.JobDetail) {
 	if a := j.Archived; a != nil {
 		line("archived", "since %s, in segment %d (%s)", a.At.UTC().Format(moment), a.Segment, Plain(a.Key))
 	}
-	t := Table(w, "item", "status", Spare("attempt"), Spare("output"), "errors")
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 5, WidthMax: jobErrorWidth}})
+	t := Table(w, "item", "status", Spare("attempt"), Spare("output"), Text("errors", errorWidth))
 	for _, it := range j.Items {
-		var errors []string
-		for _, e := range it.Errors {
-			errors = append(errors, "- "+Plain(e))
-		}
+		errors := mapped(it.Errors, bullet)
 		if it.Error != "" {
-			errors = append([]string{Plain(it.Error)}, errors...)
+			errors = append([]string{it.Error}, errors...)
 		}
-		t.AppendRow(table.Row{it.Idx, it.Status, it.Attempt, it.Output, strings.Join(errors, "\n")})
+		t.Row(it.Idx, it.Status, it.Attempt, it.Output, errors)
 	}
 	t.Render()
 	if !j.Status.Terminal() {
@@ -128,27 +111,23 @@ func Job(w io.Writer, j client.JobDetail) {
 
 // Log shows a job's whole life, and then its leases.
 func Log(w io.Writer, log client.JobLog) {
-	t := Table(w, Spare("entry"), "at (UTC)", "what", Spare("by"), "detail")
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 5, WidthMax: jobErrorWidth}})
+	t := Table(w, Spare("entry"), "at (UTC)", "what", Spare("by"), Text("detail", errorWidth))
 	for _, l := range log.Lines {
-		what, detail := l.Event, Plain(l.Detail)
+		what, detail := l.Event, l.Detail
 		if l.Item != nil {
 			what = fmt.Sprintf("%s %d", what, *l.Item)
 		}
 		if l.Amount != 0 {
 			what, detail = fmt.Sprintf("%s %+d", what, l.Amount), fmt.Sprintf("%d are left", l.Balance)
 		}
-		t.AppendRow(table.Row{fmt.Sprintf("%d.%d", l.Index, l.Ordinal), l.At.UTC().Format(moment), what, Plain(l.By), detail})
+		t.Row(fmt.Sprintf("%d.%d", l.Index, l.Ordinal), l.At.UTC().Format(moment), what, l.By, detail)
 	}
 	t.Render()
 	if len(log.Leases) > 0 {
 		t := Table(w, "lease", Spare("granted (UTC)"), "worker", "items", Spare("attempt"), "now")
 		for _, l := range log.Leases {
-			now := l.Ended
-			if now == "" {
-				now = "holds " + Ranges(l.Held)
-			}
-			t.AppendRow(table.Row{l.LeaseID, l.At.UTC().Format(moment), Plain(l.Worker), Ranges(l.Items), l.Attempt, now})
+			now := cmp.Or(l.Ended, "holds "+Ranges(l.Held))
+			t.Row(l.LeaseID, l.At.UTC().Format(moment), l.Worker, Ranges(l.Items), l.Attempt, now)
 		}
 		t.Render()
 	}

@@ -1,12 +1,11 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
 	"time"
-
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/akfldk1028/stoker/client"
 )
@@ -15,11 +14,7 @@ import (
 func JoinTokens(w io.Writer, tokens []client.JoinToken, now time.Time) {
 	t := Table(w, "token", "for", Spare("note"), Spare("by"), "expires", "used by")
 	for _, k := range tokens {
-		node := k.For
-		if node == "" {
-			node = "any node"
-		}
-		t.AppendRow(table.Row{k.ID, node, Plain(k.Note), Plain(k.CreatedBy), "in " + Age(k.ExpiresAt.Sub(now)), k.UsedBy})
+		t.Row(k.ID, cmp.Or(k.For, "any node"), k.Note, k.CreatedBy, "in "+Age(k.ExpiresAt.Sub(now)), k.UsedBy)
 	}
 	t.Render()
 }
@@ -28,9 +23,10 @@ func JoinTokens(w io.Writer, tokens []client.JoinToken, now time.Time) {
 func Members(w io.Writer, m client.Members, now time.Time) {
 	t := Table(w, "node", "role", "vote", "state", Spare("lag"), Spare("heard"), Spare("version"), Spare("cluster port"), Spare("public port"), Spare("since"))
 	for _, one := range m.Members {
-		t.AppendRow(table.Row{
-			one.ID, role(m, one), vote(one), memberState(one), one.Lag, memberHeard(one.ContactMS), Plain(one.Version), one.Cluster, one.HTTP, since(one, now),
-		})
+		t.Row(
+			one.ID, either(one.ID == m.Leader, "leader", "follower"), either(one.Voter, "yes", "not yet"),
+			memberState(one), one.Lag, memberHeard(one.ContactMS), one.Version, one.Cluster, one.HTTP, since(one, now),
+		)
 	}
 	t.Render()
 	Health(w, m)
@@ -89,20 +85,6 @@ func Removal(w io.Writer, r client.Removal) {
 	if r.Pictures > 0 {
 		Say(w, "%s has the only copy of %s: they are lost with it.", r.ID, Count(r.Pictures, "picture"))
 	}
-}
-
-func role(m client.Members, one client.Member) string {
-	if one.ID == m.Leader {
-		return "leader"
-	}
-	return "follower"
-}
-
-func vote(one client.Member) string {
-	if one.Voter {
-		return "yes"
-	}
-	return "not yet"
 }
 
 func memberState(one client.Member) string {

@@ -5,21 +5,18 @@ import (
 	"io"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
 // Payments lists payments; open: those that are not booked, and what nobody understood.
 func Payments(w io.Writer, page client.PaymentPage, open bool, now time.Time) {
-	if len(page.Payments) == 0 {
-		if open {
-			fmt.Fprintln(w, "Every payment is booked.")
-		} else {
-			Say(w, "There is no payment. docs/payments.md says how one comes to be: [payments] in stoker.app.toml, and a provider that tells of them.")
-		}
-	} else {
+	switch {
+	case len(page.Payments) > 0:
 		payments(w, page.Payments, now)
+	case open:
+		fmt.Fprintln(w, "Every payment is booked.")
+	default:
+		Say(w, "There is no payment. docs/payments.md says how one comes to be: [payments] in stoker.app.toml, and a provider that tells of them.")
 	}
 	if page.Next != "" {
 		Say(w, "There are more: --cursor %q goes on.", page.Next)
@@ -28,7 +25,7 @@ func Payments(w io.Writer, page client.PaymentPage, open bool, now time.Time) {
 		Say(w, "Events that were not understood, and are kept for 90 days; --json shows them whole:")
 		t := Table(w, "provider", "event", "id", Spare("came"))
 		for _, e := range page.Unread {
-			t.AppendRow(table.Row{e.Provider, Plain(e.Type), Plain(e.ID), Ago(&e.CreatedAt, now)})
+			t.Row(e.Provider, e.Type, e.ID, Ago(&e.CreatedAt, now))
 		}
 		t.Render()
 	}
@@ -37,7 +34,7 @@ func Payments(w io.Writer, page client.PaymentPage, open bool, now time.Time) {
 func payments(w io.Writer, all []client.Payment, now time.Time) {
 	t := Table(w, "provider", "payment", "user", Spare("product"), Spare("price"), "credits", Spare("came"), "state")
 	for _, p := range all {
-		t.AppendRow(table.Row{p.Provider, Plain(p.ID), Plain(p.UserID), Plain(p.Product), Plain(p.Price), p.Credits - p.TakenBack, Ago(&p.CreatedAt, now), paymentState(p)})
+		t.Row(p.Provider, p.ID, p.UserID, p.Product, p.Price, p.Credits-p.TakenBack, Ago(&p.CreatedAt, now), paymentState(p))
 	}
 	t.Render()
 }

@@ -7,13 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
-
-// queueErrorWidth is where error messages are wrapped: the table must fit on a wide terminal.
-const queueErrorWidth = 56
 
 // DeadItems lists dead items with their last errors; with more there are others behind them.
 func DeadItems(w io.Writer, dead []client.DeadItem, more bool, now time.Time) {
@@ -21,15 +16,11 @@ func DeadItems(w io.Writer, dead []client.DeadItem, more bool, now time.Time) {
 		Say(w, "Nothing is dead: no picture of the last two weeks failed more often than it may. `stoker queue` shows what waits.")
 		return
 	}
-	t := Table(w, "job", "item", Spare("preset"), Spare("user"), Spare("died"), "why, and the last errors")
-	t.Style().Options.SeparateRows = true
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 6, WidthMax: queueErrorWidth}})
+	t := Table(w, "job", "item", Spare("preset"), Spare("user"), Spare("died"), Text("why, and the last errors", errorWidth))
+	t.Style.Options.SeparateRows = true
 	for _, d := range dead {
-		lines := []string{Plain(d.Reason)}
-		for _, e := range d.Errors {
-			lines = append(lines, "- "+Plain(e))
-		}
-		t.AppendRow(table.Row{d.JobID, d.Idx, Plain(d.Preset), d.User, Ago(&d.At, now), strings.Join(lines, "\n")})
+		lines := append([]string{d.Reason}, mapped(d.Errors, bullet)...)
+		t.Row(d.JobID, d.Idx, d.Preset, d.User, Ago(&d.At, now), lines)
 	}
 	t.Render()
 	if more {
@@ -84,16 +75,6 @@ func (p Purge) Preview(w io.Writer, q client.QueueStatus, open int) {
 	fmt.Fprintln(w, "Nothing was canceled. Add --yes to do it.")
 }
 
-// Progress says how far a purge is; waiting pictures are still to be canceled.
-func (p Purge) Progress(canceled, waiting int) string {
-	return fmt.Sprintf("%s canceled, %s to go", Count(canceled, "job"), Count(waiting, "waiting picture"))
-}
-
-// Broken says how far a purge came that failed or was stopped.
-func (p Purge) Broken(canceled int) string {
-	return fmt.Sprintf("%s canceled and refunded before this; the same command cancels the rest.", Count(canceled, "job"))
-}
-
 // Done says what the purge did.
 func (p Purge) Done(w io.Writer, canceled int) {
 	if canceled == 0 {
@@ -121,37 +102,26 @@ func Queue(w io.Writer, q client.QueueStatus) {
 	} else {
 		t := Table(w, "class", "preset", "depth", "oldest", "state")
 		for _, c := range q.Classes {
-			state := "open"
-			if slices.Contains(q.Paused, c.Preset) || slices.Contains(q.Paused, everything) {
-				state = "paused"
-			}
-			t.AppendRow(table.Row{Plain(c.Class), Plain(c.Preset), c.Depth, Age(Seconds(c.OldestS)), state})
+			paused := slices.Contains(q.Paused, c.Preset) || slices.Contains(q.Paused, everything)
+			t.Row(c.Class, c.Preset, c.Depth, Age(Seconds(c.OldestS)), either(paused, "paused", "open"))
 		}
 		t.Render()
 	}
 	Say(w, "workers waiting %d · leases %d · grants/s %.2f · dead %d", q.WaitingWorkers, q.Leases, q.GrantsPerS, q.Dead)
-	for _, line := range advice(q, depth, oldest) {
-		Say(w, "%s", line)
-	}
-}
-
-// advice is what to type next.
-func advice(q client.QueueStatus, depth int, oldest float64) (lines []string) {
 	if len(q.Paused) > 0 {
-		lines = append(lines, Paused(q.Paused))
+		Say(w, "%s", Paused(q.Paused))
 	}
 	idle := q.WaitingWorkers == 0 && q.Leases == 0
 	switch {
 	case len(q.Paused) > 0 && depth > 0: // it waits as it was told to
 	case idle:
-		lines = append(lines, "No worker asks for work: start one with `stoker worker`; `stoker worker list` shows those that were here.")
+		Say(w, "No worker asks for work: start one with `stoker worker`; `stoker worker list` shows those that were here.")
 	case depth > 0 && q.WaitingWorkers > 0 && oldest >= stuck:
-		lines = append(lines, "Work and workers wait for each other: `stoker worker list` shows which presets they take, `stoker job why JOB` why a job waits.")
+		Say(w, "Work and workers wait for each other: `stoker worker list` shows which presets they take, `stoker job why JOB` why a job waits.")
 	}
 	if q.Dead > 0 {
-		lines = append(lines, fmt.Sprintf("%s gave up: `stoker queue dead` shows why.", Count(q.Dead, "picture")))
+		Say(w, "%s gave up: `stoker queue dead` shows why.", Count(q.Dead, "picture"))
 	}
-	return lines
 }
 
 // Paused says what is paused and how it goes on.

@@ -1,11 +1,10 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
-
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/akfldk1028/stoker/client"
 )
@@ -17,11 +16,8 @@ func Secrets(w io.Writer, all client.Secrets, now time.Time) {
 	} else {
 		t := Table(w, "secret", "put", "expires", "the cluster uses it")
 		for _, s := range all.Secrets {
-			use := s.Use
-			if use == "" {
-				use = "not at all: no part of it knows this name"
-			}
-			t.AppendRow(table.Row{Plain(s.Name), s.CreatedAt.UTC().Format(time.DateOnly), expires(s.ExpiresAt, now), Plain(use)})
+			use := cmp.Or(s.Use, "not at all: no part of it knows this name")
+			t.Row(s.Name, s.CreatedAt.UTC().Format(time.DateOnly), expires(s.ExpiresAt, now), use)
 		}
 		t.Render()
 	}
@@ -34,7 +30,7 @@ func Secrets(w io.Writer, all client.Secrets, now time.Time) {
 		case k.Until != nil:
 			state = "verifies for " + Age(k.Until.Sub(now))
 		}
-		t.AppendRow(table.Row{Plain(k.ID), k.CreatedAt.UTC().Format(time.DateOnly), state})
+		t.Row(k.ID, k.CreatedAt.UTC().Format(time.DateOnly), state)
 	}
 	t.Render()
 	if all.SealKey == "" {
@@ -42,12 +38,4 @@ func Secrets(w io.Writer, all client.Secrets, now time.Time) {
 	} else {
 		fmt.Fprintf(w, "All are sealed with key %s.\n", Plain(all.SealKey))
 	}
-}
-
-// expires is how long a secret is kept yet.
-func expires(at *time.Time, now time.Time) string {
-	if at == nil {
-		return "never"
-	}
-	return "in " + Age(at.Sub(now))
 }

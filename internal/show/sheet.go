@@ -16,37 +16,78 @@ import (
 // Spare is a column that is left out where the terminal is too narrow for all; the last one first.
 type Spare string
 
+// Right is a column of texts that are aligned as numbers are.
+type Right string
+
+// Text is a column of free text, which is wrapped at width.
+func Text(name string, width int) table.ColumnConfig {
+	return table.ColumnConfig{Name: name, WidthMax: width, WidthMaxEnforcer: words}
+}
+
+// errorWidth is where error messages are wrapped or cut: a table must fit on a wide terminal.
+const errorWidth = 56
+
 // Sheet is a table that fits the terminal: what is free text is wrapped, then spare columns are left out, then all is wrapped between words,
 // and within them only if that is not enough: ids are there to be copied. Elsewhere, as in a pipe, nothing is left out.
 type Sheet struct {
-	table.Writer
+	Style table.Style
+
 	to      io.Writer
-	heads   table.Row
+	columns []*column
 	rows    []table.Row
-	columns map[int]table.ColumnConfig // by place, from 0
 }
 
-// Table begins a table; Render writes it to w.
-func Table(w io.Writer, columns ...any) *Sheet {
-	t := &Sheet{Writer: table.NewWriter(), to: w, heads: columns, columns: map[int]table.ColumnConfig{}}
-	t.SetStyle(table.StyleLight)
+type column struct {
+	table.ColumnConfig
+	at          int // in a row
+	spare       bool
+	width, word int // of its widest line, and of its longest word
+}
+
+func (c *column) measure(cell string) {
+	c.width = max(c.width, text.LongestLineLen(cell))
+	if c.WidthMax > 0 {
+		c.width = min(c.width, c.WidthMax)
+	}
+	for word := range strings.FieldsSeq(cell) {
+		c.word = max(c.word, text.StringWidth(word))
+	}
+}
+
+// Table begins a table; Render writes it to w. A heading is a string, [Spare], [Right] or [Text].
+func Table(w io.Writer, headings ...any) *Sheet {
+	t := &Sheet{Style: table.StyleLight, to: w}
+	for i, h := range headings {
+		c := &column{at: i}
+		switch h := h.(type) {
+		case string:
+			c.Name = h
+		case Spare:
+			c.Name, c.spare = string(h), true
+		case Right:
+			c.Name, c.Align = string(h), text.AlignRight
+		case table.ColumnConfig:
+			c.ColumnConfig = h
+		}
+		c.measure(c.Name)
+		t.columns = append(t.columns, c)
+	}
 	return t
 }
 
-// AppendRow adds a row.
-func (t *Sheet) AppendRow(row table.Row, _ ...table.RowConfig) { t.rows = append(t.rows, row) }
-
-// AppendRows adds some.
-func (t *Sheet) AppendRows(rows []table.Row, _ ...table.RowConfig) { t.rows = append(t.rows, rows...) }
-
-// SetColumnConfigs says how columns look. One with a greatest width is free text.
-func (t *Sheet) SetColumnConfigs(all []table.ColumnConfig) {
-	for _, c := range all {
-		if c.WidthMax > 0 {
-			c.WidthMaxEnforcer = words
+// Row adds a row. Every string goes through [Plain]; a []string is a cell of several lines.
+func (t *Sheet) Row(cells ...any) {
+	row := slices.Repeat(table.Row{""}, len(t.columns))
+	for i := range copy(row, cells) {
+		switch cell := row[i].(type) {
+		case string:
+			row[i] = Plain(cell)
+		case []string:
+			row[i] = strings.Join(mapped(cell, Plain), "\n")
 		}
-		t.columns[c.Number-1] = c
+		t.columns[i].measure(fmt.Sprint(row[i]))
 	}
+	t.rows = append(t.rows, row)
 }
 
 // The least width to which free text, and in the end any column, is wrapped.
@@ -55,107 +96,71 @@ const (
 	leastColumn = 8
 )
 
-// cells are the texts of a column, its heading first.
-func (t *Sheet) cells(i int) []string {
-	out := []string{fmt.Sprint(t.heads[i])}
-	for _, row := range t.rows {
-		if i < len(row) {
-			out = append(out, fmt.Sprint(row[i]))
-		}
-	}
-	return out
-}
-
 // Render writes the table.
-func (t *Sheet) Render() string {
-	widths, longest, kept := make([]int, len(t.heads)), make([]int, len(t.heads)), make([]int, len(t.heads)) // longest: of the words
-	for i := range t.heads {
-		kept[i] = i
-		for _, cell := range t.cells(i) {
-			widths[i] = max(widths[i], text.LongestLineLen(cell))
-			for _, word := range strings.Fields(cell) {
-				longest[i] = max(longest[i], text.StringWidth(word))
-			}
-		}
-		if most := t.columns[i].WidthMax; most > 0 {
-			widths[i] = min(widths[i], most)
+func (t *Sheet) Render() {
+	var leftOut []string
+	if width := Width(t.to); width > 0 {
+		leftOut = t.fit(width)
+	}
+	var headings table.Row
+	var configs []table.ColumnConfig
+	rows := make([]table.Row, len(t.rows))
+	for place, c := range t.columns {
+		c.Number = place + 1
+		headings, configs = append(headings, c.Name), append(configs, c.ColumnConfig)
+		for i, row := range t.rows {
+			rows[i] = append(rows[i], row[c.at])
 		}
 	}
-	var out []string
-	excess := func() int {
-		n := 1 - Width(t.to)
-		for _, i := range kept {
-			n += widths[i] + 3
-		}
-		return n
+	var w table.Table
+	w.SetStyle(t.Style)
+	w.SetColumnConfigs(configs)
+	w.AppendHeader(headings)
+	w.AppendRows(rows)
+	fmt.Fprintln(t.to, w.Render())
+	if len(leftOut) > 0 {
+		Say(t.to, "Left out, for want of room: %s.", strings.Join(leftOut, ", "))
 	}
-	if Width(t.to) > 0 {
-		wrap := func(i, least int) {
-			c := t.columns[i]
-			widths[i] = max(widths[i]-excess(), min(widths[i], least))
-			c.WidthMax, c.WidthMaxEnforcer = widths[i], words
-			t.columns[i] = c
-		}
-		for _, i := range kept {
-			if t.columns[i].WidthMax > 0 && excess() > 0 {
-				wrap(i, leastText)
-			}
-		}
-		for k := len(kept) - 1; k > 0 && excess() > 0; k-- {
-			if name, spare := t.heads[kept[k]].(Spare); spare {
-				out = append(out, string(name))
-				kept = slices.Delete(kept, k, k+1)
-			}
-		}
-		for _, between := range []bool{true, false} {
-			for range kept {
-				widest := slices.MaxFunc(kept, func(a, b int) int {
-					if between {
-						return (widths[a] - longest[a]) - (widths[b] - longest[b])
-					}
-					return widths[a] - widths[b]
-				})
-				if least := max(leastColumn, widths[widest]/2); excess() > 0 {
-					if between {
-						least = longest[widest]
-					}
-					wrap(widest, least)
-				}
-			}
-		}
-	}
-	t.fill(kept)
-	text := t.Writer.Render()
-	fmt.Fprintln(t.to, text)
-	if len(out) > 0 {
-		slices.Reverse(out)
-		fmt.Fprintln(t.to, Wrap(t.to, "Left out, for want of room: "+strings.Join(out, ", ")+"."))
-	}
-	return text
 }
 
-// fill hands over the columns that are kept.
-func (t *Sheet) fill(kept []int) {
-	pick := func(row table.Row) (out table.Row) {
-		for _, i := range kept {
-			if i < len(row) {
-				out = append(out, row[i])
-			}
-		}
-		return out
+// fit narrows and removes columns until the table has that width, and returns the names of those that it removed.
+func (t *Sheet) fit(width int) (leftOut []string) {
+	excess := 1 - width
+	for _, c := range t.columns {
+		excess += c.width + 3
 	}
-	t.AppendHeader(pick(t.heads))
-	for _, row := range t.rows {
-		t.Writer.AppendRow(pick(row))
-	}
-	var columns []table.ColumnConfig
-	for place, i := range kept {
-		if c, ok := t.columns[i]; ok {
-			c.Number = place + 1
-			columns = append(columns, c)
+	wrap := func(c *column, least int) {
+		if less := min(excess, c.width-least); less > 0 {
+			c.width, excess = c.width-less, excess-less
+			c.WidthMax, c.WidthMaxEnforcer = c.width, words
 		}
 	}
-	t.Writer.SetColumnConfigs(columns)
+	for _, c := range t.columns {
+		if c.WidthMax > 0 {
+			wrap(c, leastText)
+		}
+	}
+	for i := len(t.columns) - 1; i > 0 && excess > 0; i-- {
+		if c := t.columns[i]; c.spare {
+			leftOut, excess = append([]string{c.Name}, leftOut...), excess-c.width-3
+			t.columns = slices.Delete(t.columns, i, i+1)
+		}
+	}
+	for range t.columns {
+		c := slices.MaxFunc(t.columns, func(a, b *column) int { return (a.width - a.word) - (b.width - b.word) })
+		wrap(c, c.word)
+	}
+	for range t.columns {
+		c := slices.MaxFunc(t.columns, func(a, b *column) int { return a.width - b.width })
+		wrap(c, max(leastColumn, c.width/2))
+	}
+	return leftOut
+}
+
+// Terminal reports whether a reader or writer is a terminal.
+func Terminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Width is how many characters fit on a line of w; 0: any number. COLUMNS says it where the terminal does not.

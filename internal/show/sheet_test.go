@@ -2,10 +2,10 @@ package show
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
@@ -23,9 +23,8 @@ func TestSheet(t *testing.T) {
 	const id = "j_a2b3c4d5e6f7g2h3i4j5"
 	draw := func(width int) string {
 		to := &screen{width: width}
-		s := Table(to, "job", "user", Spare("preset"), Spare("tries"), "error")
-		s.SetColumnConfigs([]table.ColumnConfig{{Number: 5, WidthMax: 60}})
-		s.AppendRow(table.Row{id, "u_a2b3c4d5e6f7g2h3i4j5", "interior", 3, "gpu-1: 장치 메모리가 부족합니다\ngpu-2: CUDA error: device-side assert triggered, and much more than fits"})
+		s := Table(to, "job", "user", Spare("preset"), Spare("tries"), Text("error", 60))
+		s.Row(id, "u_a2b3c4d5e6f7g2h3i4j5", "interior", 3, []string{"gpu-1: 장치 메모리가 부족합니다", "gpu-2: CUDA error: device-side assert triggered, and much more than fits"})
 		s.Render()
 		for line := range strings.Lines(to.String()) {
 			if n := text.StringWidth(strings.TrimSuffix(line, "\n")); width > 0 && n > width {
@@ -44,4 +43,21 @@ func TestSheet(t *testing.T) {
 		t.Errorf("in 80 columns:\n%s", out)
 	}
 	draw(40)
+}
+
+// What fails at once, before the bar was drawn, must not hang.
+func TestProgress_ClosedAtOnce(t *testing.T) {
+	for range 10 {
+		NewProgress(io.Discard, true).Close()
+	}
+}
+
+func TestSheet_CellsArePlain(t *testing.T) {
+	var out screen
+	s := Table(&out, "one", "several")
+	s.Row("a\x1b[2J\nb", []string{"c\x1b", "d"})
+	s.Render()
+	if !strings.Contains(out.String(), "│ a·[2J b │ c·      │\n│         │ d ") {
+		t.Error(out.String())
+	}
 }

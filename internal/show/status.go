@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,8 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/akfldk1028/stoker/client"
 )
@@ -19,7 +18,7 @@ func (s Status) Render(w io.Writer) {
 	Say(w, "cluster %s, epoch %d, term %d, as %s sees it", s.ClusterID, s.Epoch, s.Term, s.Node)
 	t := Table(w, "node", "role", "state", "address", Spare("lag"), "disk free", Spare("version"))
 	for _, m := range s.Members {
-		t.AppendRow(table.Row{m.ID, s.role(m), statusState(m), m.HTTP, m.Lag, disk(m), m.Version})
+		t.Row(m.ID, s.role(m), statusState(m), m.HTTP, m.Lag, disk(m), m.Version)
 	}
 	t.Render()
 	if o := s.Objects; o != nil && o.Trouble == "" {
@@ -75,14 +74,11 @@ func disk(m client.Member) string {
 }
 
 func ready(byPreset map[string]int) string {
-	if len(byPreset) == 0 {
-		return "0"
-	}
 	var parts []string
 	for _, preset := range slices.Sorted(maps.Keys(byPreset)) {
 		parts = append(parts, fmt.Sprintf("%d %s", byPreset[preset], preset))
 	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "0")
 }
 
 // Status is one node's view of the cluster.

@@ -1,18 +1,17 @@
 package show
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
 	"github.com/akfldk1028/stoker/client"
 )
 
-const tailClock = "2006-01-02 15:04:05.000"
-
 // Change is a change as a line: when, where in the log, what, and to whom.
 func Change(c client.Change) string {
 	var line strings.Builder
-	fmt.Fprintf(&line, "%s %10s  %-16s", c.At.UTC().Format(tailClock), fmt.Sprintf("%d.%d", c.Index, c.Ordinal), Plain(c.Event))
+	fmt.Fprintf(&line, "%s %10s  %-16s", c.At.UTC().Format(moment), fmt.Sprintf("%d.%d", c.Index, c.Ordinal), Plain(c.Event))
 	word := func(name, value string) {
 		if value != "" {
 			line.WriteString(" " + name + Plain(value))
@@ -58,10 +57,7 @@ func Request(r client.ShownRequest) string {
 	if r.LeftOut > 0 {
 		return fmt.Sprintf("%23s %10s  … %s of this node not shown; --rate shows more", "", Plain(r.Node), Count(r.LeftOut, "request"))
 	}
-	by := r.By
-	if by == "" {
-		by = "nobody"
-	}
-	return fmt.Sprintf("%s %10s  %-6s %s %d in %.1f ms, %s from %s, %s", r.At.UTC().Format(tailClock), Plain(r.Node),
+	by := cmp.Or(r.By, "nobody")
+	return fmt.Sprintf("%s %10s  %-6s %s %d in %.1f ms, %s from %s, %s", r.At.UTC().Format(moment), Plain(r.Node),
 		Plain(r.Method), Plain(r.Path), r.Status, r.TookMS, Plain(by), Plain(r.From), Plain(r.Request))
 }

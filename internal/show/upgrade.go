@@ -5,8 +5,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -19,11 +17,7 @@ func Upgrade(w io.Writer, u client.Upgrade) {
 	}
 	t := Table(w, "node", "version", "understands level", "state", "missing")
 	for _, n := range u.Nodes {
-		state := "up"
-		if !n.Alive {
-			state = "down"
-		}
-		t.AppendRow(table.Row{n.ID, Plain(n.Version), level(n.Level), state, Plain(why[n.ID])})
+		t.Row(n.ID, n.Version, either(n.Level == 0, "?", fmt.Sprint(n.Level)), either(n.Alive, "up", "down"), why[n.ID])
 	}
 	t.Render()
 	mixed := slices.ContainsFunc(u.Nodes, func(n client.NodeVersion) bool { return n.Version != "" && n.Version != u.Nodes[0].Version })
@@ -38,11 +32,4 @@ func Upgrade(w io.Writer, u client.Upgrade) {
 	default:
 		fmt.Fprintln(w, "There is nothing to do.")
 	}
-}
-
-func level(n uint64) string {
-	if n == 0 {
-		return "?"
-	}
-	return fmt.Sprint(n)
 }

@@ -6,18 +6,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
 // User shows what a user has and may.
 func User(w io.Writer, a client.Account) {
 	t := Table(w, "user", "plan", "credits", "open jobs", Spare("rules"), Spare("pictures a job"))
-	t.AppendRow(table.Row{a.UserID, Plain(a.Plan), a.Credits,
+	t.Row(a.UserID, a.Plan, a.Credits,
 		fmt.Sprintf("%d of %d", a.ConcurrentJobs, a.Limits.MaxConcurrency),
-		fmt.Sprintf("%d of %d", a.RuleSlots, a.Limits.MaxRuleSlots), a.Limits.MaxItems})
+		fmt.Sprintf("%d of %d", a.RuleSlots, a.Limits.MaxRuleSlots), a.Limits.MaxItems)
 	t.Render()
 	if a.Revoked {
 		fmt.Fprintln(w, "This user is revoked: its tokens are refused.")
@@ -61,25 +58,24 @@ func away(state string, m client.CellMove) string {
 }
 
 // Ledger shows the newest of what was booked. A cluster that sends no ledger gets no table, and no claim that it is empty.
-func Ledger(w io.Writer, page client.BillingPage) {
-	if page.Events == nil {
+func Ledger(w io.Writer, events []client.BillingEvent, more bool) {
+	if events == nil {
 		return
 	}
-	if len(page.Events) == 0 {
+	if len(events) == 0 {
 		Say(w, "Nothing was ever booked. `stoker user grant USER CREDITS --reason TEXT` books credits.")
 		return
 	}
-	t := Table(w, "booked", "type", "amount", "balance", "for")
-	for _, e := range page.Events {
+	t := Table(w, "booked", "type", Right("amount"), "balance", "for")
+	for _, e := range events {
 		if e.Alias != "" {
 			e.Ref = strings.TrimSpace(e.Ref + " (as " + e.Alias + ")")
 		}
-		t.AppendRow(table.Row{e.CreatedAt.UTC().Format(time.DateTime), Plain(e.Type), fmt.Sprintf("%+d", e.Amount), e.Balance, Plain(e.Ref)})
+		t.Row(e.CreatedAt.UTC().Format(time.DateTime), e.Type, fmt.Sprintf("%+d", e.Amount), e.Balance, e.Ref)
 	}
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 3, Align: text.AlignRight}})
 	t.Render()
-	if page.NextCursor != "" {
-		Say(w, "These are the newest %d; `stoker user ledger USER --limit 0` shows all.", len(page.Events))
+	if more {
+		Say(w, "These are the newest %d; `stoker user ledger USER --limit 0` shows all.", len(events))
 	}
 }
 
@@ -95,7 +91,7 @@ func Users(w io.Writer, users []client.UserLine, more bool) {
 		if u.Revoked {
 			revoked = strings.TrimSpace(revoked + " revoked")
 		}
-		t.AppendRow(table.Row{Plain(u.UserID), Plain(u.Plan), u.Credits, u.ConcurrentJobs, u.RuleSlots, u.CreatedAt.UTC().Format(time.DateOnly), revoked})
+		t.Row(u.UserID, u.Plan, u.Credits, u.ConcurrentJobs, u.RuleSlots, u.CreatedAt.UTC().Format(time.DateOnly), revoked)
 	}
 	t.Render()
 	if more {

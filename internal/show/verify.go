@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -19,7 +17,7 @@ func Sound(v client.Verification) bool { return len(v.Odd) == 0 && len(v.Alarms)
 func Verification(w io.Writer, v client.Verification, now time.Time) {
 	t := Table(w, "node", "index", "hash", "state", Spare("rows read"), Spare("when"))
 	for _, n := range v.Nodes {
-		t.AppendRow(table.Row{n.ID, n.Index, verifyShort(n.Hash), verifyState(v, n), rows(n.Scrub), Ago(n.Scrub.At, now)})
+		t.Row(n.ID, n.Index, verifyShort(n.Hash), verifyState(v, n), rows(n.Scrub), Ago(n.Scrub.At, now))
 	}
 	t.Render()
 	if v.At > 0 {
@@ -35,12 +33,18 @@ func Verification(w io.Writer, v client.Verification, now time.Time) {
 		if n.Scrub.Wrong != "" {
 			fmt.Fprintf(w, "%s: %s\n", n.ID, Plain(n.Scrub.Wrong))
 		}
-		clock(w, n.Clock)
+		if n.Clock != "" {
+			Say(w, "%s: correct its time service; until then it does not lead if another node can", Plain(n.Clock))
+		}
 	}
 	for _, a := range v.Alarms {
 		Say(w, "ALARM, raised %s: %s, since entry %d. Nothing is spent: new jobs are refused.", Ago(&a.At, now), Plain(a.Why), a.Index)
 	}
-	entries(w, v)
+	for _, e := range v.Entries {
+		for _, c := range e.Commands {
+			fmt.Fprintf(w, "  entry %d: %s\n", e.Index, Plain(c))
+		}
+	}
 	advise(w, v)
 }
 
@@ -52,14 +56,6 @@ func begin(w io.Writer, v client.Verification) {
 		fmt.Fprintf(w, "they differ since entry %d\n", v.First)
 	default:
 		Say(w, "they differ since some entry after %d, up to %d", v.LastEqual, v.First)
-	}
-}
-
-func entries(w io.Writer, v client.Verification) {
-	for _, e := range v.Entries {
-		for _, c := range e.Commands {
-			fmt.Fprintf(w, "  entry %d: %s\n", e.Index, Plain(c))
-		}
 	}
 }
 
@@ -97,11 +93,4 @@ func rows(s client.Scrub) string {
 		return ""
 	}
 	return fmt.Sprintf("%d in %d ms", s.Rows, s.TookNS/int64(time.Millisecond))
-}
-
-// clock says what is wrong with a node's wall clock, if anything is.
-func clock(w io.Writer, trouble string) {
-	if trouble != "" {
-		Say(w, "%s: correct its time service; until then it does not lead if another node can", Plain(trouble))
-	}
 }

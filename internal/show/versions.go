@@ -5,8 +5,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -18,7 +16,7 @@ func Versions(w io.Writer, page client.SettingsPage) {
 		if v.InForce {
 			number += " in force"
 		}
-		t.AppendRow(table.Row{number, deployed(v), Plain(v.Author), Plain(v.By), message(v)})
+		t.Row(number, deployed(v), v.Author, v.By, message(v))
 	}
 	t.Render()
 	if page.Next != "" {

@@ -6,12 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
-
-const webhookErrorWidth = 56
 
 // Webhooks shows where the webhooks stand.
 func Webhooks(w io.Writer, all []client.Webhook, now time.Time) {
@@ -25,18 +21,13 @@ func Webhooks(w io.Writer, all []client.Webhook, now time.Time) {
 		if h.FailedAt != nil && h.InARow > 0 {
 			failed += ": " + brief(h.LastError)
 		}
-		t.AppendRow(table.Row{h.Name, h.State, webhookAhead(h), h.Waiting, h.GivenUp, h.Arrived, h.Lost + h.Forgotten, Ago(h.ArrivedAt, now), failed})
+		t.Row(h.Name, h.State, webhookAhead(h), h.Waiting, h.GivenUp, h.Arrived, h.Lost+h.Forgotten, Ago(h.ArrivedAt, now), failed)
 	}
 	t.Render()
 }
 
 // webhookAhead counts events, as far as they were looked at.
-func webhookAhead(h client.Webhook) string {
-	if h.AheadMore {
-		return fmt.Sprintf("%d+", h.Ahead)
-	}
-	return fmt.Sprint(h.Ahead)
-}
+func webhookAhead(h client.Webhook) string { return fmt.Sprint(h.Ahead, either(h.AheadMore, "+", "")) }
 
 // Webhook shows all that is known of one.
 func Webhook(w io.Writer, h client.Webhook, now time.Time) {
@@ -79,14 +70,11 @@ func Deliveries(w io.Writer, webhook string, page client.DeliveryPage, now time.
 	}
 	t := Table(w, "delivery", "event", Spare("job"), "status", Spare("attempts"), Spare("last tried"), Spare("next"), "last error")
 	for _, d := range page.Deliveries {
-		next := "now"
-		if d.NextAt != nil {
-			next = "in " + Age(d.NextAt.Sub(now))
-		}
+		next := either(d.NextAt == nil, "now", expires(d.NextAt, now))
 		if d.Status == "failed" {
 			next = "forgotten " + next
 		}
-		t.AppendRow(table.Row{d.ID, d.Type, d.JobID, d.Status, d.Attempts, Ago(&d.TriedAt, now), next, brief(d.LastError)})
+		t.Row(d.ID, d.Type, d.JobID, d.Status, d.Attempts, Ago(&d.TriedAt, now), next, brief(d.LastError))
 	}
 	t.Render()
 	if page.Next != "" {
@@ -97,8 +85,8 @@ func Deliveries(w io.Writer, webhook string, page client.DeliveryPage, now time.
 
 func brief(text string) string {
 	text = Plain(text)
-	if r := []rune(text); len(r) > webhookErrorWidth {
-		return string(r[:webhookErrorWidth-1]) + "…"
+	if r := []rune(text); len(r) > errorWidth {
+		return string(r[:errorWidth-1]) + "…"
 	}
 	return text
 }

@@ -73,3 +73,28 @@ func Plain(text string) string {
 		return '·'
 	}, text)
 }
+
+// expires says when something ends; nil is never.
+func expires(at *time.Time, now time.Time) string {
+	if at == nil {
+		return "never"
+	}
+	return "in " + Age(at.Sub(now))
+}
+
+// either chooses between two words for a cell.
+func either(is bool, yes, no string) string {
+	if is {
+		return yes
+	}
+	return no
+}
+
+func mapped(texts []string, f func(string) string) (out []string) {
+	for _, text := range texts {
+		out = append(out, f(text))
+	}
+	return out
+}
+
+func bullet(text string) string { return "- " + text }

@@ -7,13 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/akfldk1028/stoker/client"
 )
-
-// whyWidth is where a reason is wrapped.
-const whyWidth = 40
 
 // Workers lists workers.
 func Workers(w io.Writer, workers []client.KnownWorker, now time.Time) {
@@ -22,13 +17,12 @@ func Workers(w io.Writer, workers []client.KnownWorker, now time.Time) {
 			"worker token and the addresses in that file; docs/workers.md shows how.")
 		return
 	}
-	t := Table(w, "worker", "state", Spare("gpu"), "holds", "presets", Spare("done"), Spare("failed"), Spare("lost leases"), Spare("faults"), "last grant", "why")
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 11, WidthMax: whyWidth}})
+	t := Table(w, "worker", "state", Spare("gpu"), "holds", "presets", Spare("done"), Spare("failed"), Spare("lost leases"), Spare("faults"), "last grant", Text("why", 40))
 	for _, k := range workers {
-		t.AppendRow(table.Row{
-			Plain(k.WorkerID), workerState(k), gpu(k), holds(k), presets(k), k.Done, k.Failed, k.Lost, k.Faults,
-			Ago(k.LastGrant, now), Plain(k.Why),
-		})
+		t.Row(
+			k.WorkerID, workerState(k), gpu(k), holds(k), presets(k), k.Done, k.Failed, k.Lost, k.Faults,
+			Ago(k.LastGrant, now), k.Why,
+		)
 	}
 	t.Render()
 }
@@ -36,11 +30,7 @@ func Workers(w io.Writer, workers []client.KnownWorker, now time.Time) {
 // workerState does not call active who was killed or cut off.
 func workerState(k client.KnownWorker) string {
 	if k.State == client.WorkerActive && k.SilentS > 0 {
-		silent := "silent "
-		if k.SilentAtLeast {
-			silent = "silent at least "
-		}
-		return silent + Age(time.Duration(k.SilentS)*time.Second)
+		return either(k.SilentAtLeast, "silent at least ", "silent ") + Age(time.Duration(k.SilentS)*time.Second)
 	}
 	return string(k.State)
 }

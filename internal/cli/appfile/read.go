@@ -22,10 +22,9 @@ func Read(path string) (s client.Settings, text []byte, err error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return s, nil, fmt.Errorf("no %s here: `stoker config pull %s` writes one of what is running", path, path)
 	}
-	if err != nil {
-		return s, nil, err
+	if err == nil {
+		s, err = Parse(path, text)
 	}
-	s, err = Parse(path, text)
 	return s, text, err
 }
 

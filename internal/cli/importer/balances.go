@@ -13,6 +13,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -21,6 +22,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
+
+	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // Balances says where to ask what each user has. In a stack that keeps credits in a Durable Object for each user, its database
@@ -50,16 +53,12 @@ const (
 )
 
 // Ask asks for all users of the dump. What the answers say takes the place of the dump's credits and plans.
-func (d *Dump) Ask(ctx context.Context, from Balances, p *Progress) (err error) {
+func (d *Dump) Ask(ctx context.Context, from Balances, p *show.Progress) (err error) {
 	defer guard(&err)
 	from.URL = strings.TrimRight(from.URL, "/")
 	d.accounts = from.read()
-	var ids []string
-	for row := range d.rows("SELECT DISTINCT id FROM users WHERE id IS NOT NULL ORDER BY rowid") {
-		if id := text(row[0]); d.accounts[id].User == "" {
-			ids = append(ids, id)
-		}
-	}
+	ids := d.texts("SELECT DISTINCT id FROM users WHERE id IS NOT NULL ORDER BY rowid")
+	ids = slices.DeleteFunc(ids, func(id string) bool { return d.accounts[id].User != "" })
 	file, err := os.OpenFile(from.Kept, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("keep the answers: %w", err)

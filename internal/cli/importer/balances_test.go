@@ -12,6 +12,8 @@ import (
 
 	"github.com/lestrrat-go/jwx/v2/jwa"
 	"github.com/lestrrat-go/jwx/v2/jwt"
+
+	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // oldStack answers GET /me as the other stack does: signed tokens, an envelope, credits of a Durable Object.
@@ -55,13 +57,14 @@ func asked(t *testing.T, d *Dump, o *oldStack, secret string) error {
 	t.Helper()
 	server := httptest.NewServer(o)
 	defer server.Close()
-	p := NewProgress(t.Output(), false)
+	p := show.NewProgress(t.Output(), false)
 	defer p.Close()
 	return d.Ask(t.Context(), Balances{URL: server.URL + "/", Secret: secret, PerSecond: 1000, Kept: filepath.Join(t.TempDir(), "kept")}, p)
 }
 
 // TestAsk: what the old API says is what comes over, of balances and plans; the dump's column is what everybody began with.
 func TestAsk(t *testing.T) {
+	t.Parallel()
 	d := dumped(t, threeUsers)
 	o := &oldStack{secret: "the old secret", credits: map[string]int{"u1": 3, "u2": 10, "u3": 0}, open: map[string]int{}, asked: map[string]int{}, busy: 1}
 	if err := asked(t, d, o, "the old secret"); err != nil {
@@ -104,7 +107,7 @@ func TestAsk_again(t *testing.T) {
 	o := &oldStack{secret: "s", asked: map[string]int{}, dies: 2}
 	server := httptest.NewServer(o)
 	defer server.Close()
-	p := NewProgress(t.Output(), false)
+	p := show.NewProgress(t.Output(), false)
 	defer p.Close()
 	from := Balances{URL: server.URL, Secret: "s", PerSecond: 50, Kept: kept}
 	if err := dumped(t, threeUsers).Ask(t.Context(), from, p); err == nil {

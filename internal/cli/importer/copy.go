@@ -53,7 +53,7 @@ const (
 
 // Copy brings the objects of one bucket into another under the same keys. One that is there and has not changed since is left out,
 // so that a copy that was broken off goes on. dry only lists what there is to copy.
-func Copy(ctx context.Context, from, to Bucket, dry bool, p *Progress) (*Copied, error) {
+func Copy(ctx context.Context, from, to Bucket, dry bool, p *show.Progress) (*Copied, error) {
 	begun := time.Now()
 	c := &copying{from: from, to: to, dry: dry, progress: p, out: Copied{DryRun: dry, Failures: []Failure{}}}
 	p.Begin("objects", 0, true)
@@ -76,7 +76,7 @@ func Copy(ctx context.Context, from, to Bucket, dry bool, p *Progress) (*Copied,
 			}
 		}
 		p.More(o.Size)
-		c.count(func(out *Copied) { out.Found++ })
+		c.out.Found++ // by this goroutine alone
 		group.Go(func() error { return c.one(ctx, o) })
 	}
 	err := errors.Join(listing, group.Wait())
@@ -87,62 +87,48 @@ func Copy(ctx context.Context, from, to Bucket, dry bool, p *Progress) (*Copied,
 type copying struct {
 	from, to Bucket
 	dry      bool
-	progress *Progress
+	progress *show.Progress
 	mu       sync.Mutex
 	out      Copied
 }
 
-func (c *copying) count(what func(*Copied)) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	what(&c.out)
-}
-
 // one copies an object, a few times if it must. Only the end of the whole is an error: a failure is counted.
 func (c *copying) one(ctx context.Context, o minio.ObjectInfo) (err error) {
+	var there bool
 	for try := range copyTries {
-		if try > 0 {
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case <-time.After(time.Duration(try) * time.Second):
-			}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Duration(try) * time.Second):
 		}
-		var there bool
 		fips140.WithoutEnforcement(func() { there, err = c.try(ctx, o) }) // the old bucket's sums are MD5
-		if err == nil {
-			c.progress.Add(o.Size)
-			c.count(func(out *Copied) {
-				if there {
-					out.There++
-					return
-				}
-				out.Copied++
-				out.Bytes += o.Size
-				if _, proven := sumOf(o.ETag); !proven {
-					out.Unproven++
-				}
-			})
-			return nil
-		}
-		if ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if code := minio.ToErrorResponse(err).StatusCode; code == 403 || code == 404 { // nothing to wait for
+		if code := minio.ToErrorResponse(err).StatusCode; err == nil || code == 403 || code == 404 { // nothing to wait for
 			break
 		}
 	}
 	c.progress.Add(o.Size)
-	c.count(func(out *Copied) {
-		if strings.Contains(minio.ToErrorResponse(err).Message, "there is no such job") {
-			out.Jobless++
-		} else {
-			out.Failed++
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case there:
+		c.out.There++
+	case err == nil:
+		c.out.Copied++
+		c.out.Bytes += o.Size
+		if _, proven := sumOf(o.ETag); !proven {
+			c.out.Unproven++
 		}
-		if len(out.Failures) < problemsShown {
-			out.Failures = append(out.Failures, Failure{o.Key, err.Error()})
-		}
-	})
+	case strings.Contains(minio.ToErrorResponse(err).Message, "there is no such job"):
+		c.out.Jobless++
+	default:
+		c.out.Failed++
+	}
+	if err != nil && len(c.out.Failures) < problemsShown {
+		c.out.Failures = append(c.out.Failures, Failure{o.Key, err.Error()})
+	}
 	return nil
 }
 

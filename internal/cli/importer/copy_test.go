@@ -17,6 +17,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // bucket is as much of an S3 as a copy needs.
@@ -125,6 +127,7 @@ func served(t *testing.T, b *bucket) Bucket {
 
 // TestCopy: what is whole there is left out, what came broken is asked for again, and what is refused is told of and stops nothing.
 func TestCopy(t *testing.T) {
+	t.Parallel()
 	from := &bucket{holds: map[string][]byte{}, lies: map[string]int{"a/1": 1, "a/2": 9}}
 	to := &bucket{holds: map[string][]byte{"a/5": []byte("picture 5"), "a/6": []byte("pictur e6")}, shut: map[string]bool{"a/3": true}}
 	for i := range 20 {
@@ -133,7 +136,7 @@ func TestCopy(t *testing.T) {
 	from.holds["b/1"] = []byte("not asked for")
 	old, here := served(t, from), served(t, to)
 	old.Prefix = "a/"
-	p := NewProgress(t.Output(), false)
+	p := show.NewProgress(t.Output(), false)
 	defer p.Close()
 	dry, err := Copy(t.Context(), old, Bucket{}, true, p)
 	if err != nil || dry.Found != 20 || to.puts > 0 {
@@ -167,7 +170,7 @@ func TestCopy_asItIs(t *testing.T) {
 	}}
 	to := &bucket{holds: map[string][]byte{}, heads: map[string]http.Header{}, at: time.Unix(2000, 0)}
 	old, here := served(t, from), served(t, to)
-	p := NewProgress(t.Output(), false)
+	p := show.NewProgress(t.Output(), false)
 	defer p.Close()
 	for i, want := range []int{1, 0, 1} {
 		if i == 2 {

@@ -4,7 +4,7 @@
 //	dump.go     that or an SQLite file as a database of our own that can be looked up in; times, numbers and JSON in it
 //	import.go   users with their rules and ledgers, jobs with their items, to the cluster in bounded parts
 //	fit.go      what of a user the cluster cannot take or execute
-//	report.go   what became of it, and how far it is
+//	report.go   what became of it
 //	copy.go     objects, from bucket to bucket
 //
 // # Invariants

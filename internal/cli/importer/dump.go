@@ -10,6 +10,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -39,10 +40,10 @@ type Dump struct {
 
 	accounts map[string]account // by user, as the old API knows them; see Ask
 
-	db     *sqlite3.Conn
-	folder string // ours, thrown away on Close
-	has    map[string]bool
-	where  map[string]string // by table: what names a row in a report
+	db      *sqlite3.Conn
+	folder  string // ours, thrown away on Close
+	has     map[string]bool
+	selects map[string]string // by table: what names a row in a report, then the schema's columns, NULL for those that are not there
 }
 
 // Open reads a dump: an SQLite file, or SQL as `wrangler d1 export` and `sqlite3 .dump` write it. Close it.
@@ -51,19 +52,20 @@ func Open(ctx context.Context, path string) (d *Dump, err error) {
 	if err != nil {
 		return nil, err
 	}
-	d = &Dump{folder: folder, has: map[string]bool{}, where: map[string]string{}}
+	d = &Dump{folder: folder, has: map[string]bool{}, selects: map[string]string{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.Close())
 		}
 	}()
+	defer guard(&err)
 	f, err := os.Open(path)
 	if err != nil {
 		return d, err
 	}
 	defer f.Close()
 	head := make([]byte, 16)
-	if _, err := io.ReadFull(f, head); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return d, err
 	}
 	own := filepath.Join(folder, "dump.db")
@@ -92,13 +94,7 @@ func Open(ctx context.Context, path string) (d *Dump, err error) {
 }
 
 // Close throws our copy away.
-func (d *Dump) Close() error {
-	var err error
-	if d.db != nil {
-		err = d.db.Close()
-	}
-	return errors.Join(err, os.RemoveAll(d.folder))
-}
+func (d *Dump) Close() error { return errors.Join(d.db.Close(), os.RemoveAll(d.folder)) }
 
 // copyOf makes a file of our own of an SQLite file, with what its log holds.
 func copyOf(ctx context.Context, path, own string) error {
@@ -123,21 +119,11 @@ func ofOurs(statement string) string {
 	return ""
 }
 
-func (d *Dump) none() bool {
-	for range d.rows("SELECT 1 FROM sqlite_schema LIMIT 1") {
-		return false
-	}
-	return true
-}
-
 // unarchive puts the rows that a cluster of ours had archived back where they were, should this be its export: bookings, and the
 // row that stood for them, and jobs with their items.
 func (d *Dump) unarchive() error {
 	for _, t := range [][2]string{{"archived_billing_events", "billing_events"}, {"archived_jobs", "jobs_log"}, {"archived_items", "job_items_log"}} {
-		var columns []string
-		for row := range d.rows("SELECT a.name FROM pragma_table_info(?) a JOIN pragma_table_info(?) b ON a.name = b.name", t[0], t[1]) {
-			columns = append(columns, text(row[0]))
-		}
+		columns := d.texts("SELECT a.name FROM pragma_table_info(?) a JOIN pragma_table_info(?) b ON a.name = b.name", t[0], t[1])
 		if len(columns) == 0 {
 			continue
 		}
@@ -160,10 +146,7 @@ func (d *Dump) survey() error {
 		return err
 	}
 	for _, table := range tableOrder {
-		there := map[string]bool{}
-		for row := range d.rows("SELECT lower(name) FROM pragma_table_info(?)", table) {
-			there[text(row[0])] = true
-		}
+		there := d.texts("SELECT lower(name) FROM pragma_table_info(?)", table)
 		if len(there) == 0 {
 			if table == "users" {
 				return errors.New("there is no table users: is this the export of the old stack's database? `wrangler d1 export NAME --remote --output dump.sql` makes one")
@@ -173,25 +156,24 @@ func (d *Dump) survey() error {
 		}
 		d.has[table] = true
 		var absent []string
+		columns := []string{"rowid"}
 		for _, column := range schema[table] {
-			name, needed := strings.CutSuffix(column, "*")
-			d.has[table+"."+name] = there[name]
-			if needed && !there[name] {
+			switch name, needed := strings.CutSuffix(column, "*"); {
+			case slices.Contains(there, name):
+				d.has[table+"."+name], columns = true, append(columns, name)
+			case needed:
 				return fmt.Errorf("table %s has no column %s", table, name)
-			}
-			if !there[name] {
-				absent = append(absent, name)
+			default:
+				absent, columns = append(absent, name), append(columns, "NULL")
 			}
 		}
 		if len(absent) > 0 {
 			d.Notes = append(d.Notes, fmt.Sprintf("table %s has no column %s", table, strings.Join(absent, ", ")))
 		}
-		d.where[table] = "rowid"
-		if s, _, err := d.db.Prepare("SELECT rowid FROM " + table); err != nil {
-			d.where[table] = "NULL" // WITHOUT ROWID
-		} else if err := s.Close(); err != nil {
-			return err
+		if d.db.Exec("SELECT rowid FROM "+table+" LIMIT 0") != nil {
+			columns[0] = "NULL" // WITHOUT ROWID
 		}
+		d.selects[table] = "SELECT " + strings.Join(columns, ", ") + " FROM " + table + " "
 	}
 	for _, index := range [][2]string{{"rules", "user_id"}, {"billing_events", "user_id"}, {"billing_events", "ref"}, {"job_items_log", "job_id"}, {"jobs_log", "job_id"}} {
 		if d.has[index[0]+"."+index[1]] {
@@ -216,7 +198,7 @@ func (d *Dump) Count(table string) int64 {
 }
 
 // rows gives the rows of a query, each a new slice of int64, float64, string, []byte or nil. What SQLite cannot read panics with a
-// readError, which [Dump.guard] catches: a dump that breaks off in the middle is no dump.
+// readError, which [guard] catches: a dump that breaks off in the middle is no dump.
 func (d *Dump) rows(query string, args ...string) iter.Seq[[]any] {
 	return func(yield func([]any) bool) {
 		s, _, err := d.db.Prepare(query)
@@ -231,17 +213,8 @@ func (d *Dump) rows(query string, args ...string) iter.Seq[[]any] {
 		}
 		for s.Step() {
 			row := make([]any, s.ColumnCount())
-			for i := range row {
-				switch s.ColumnType(i) {
-				case sqlite3.INTEGER:
-					row[i] = s.ColumnInt64(i)
-				case sqlite3.FLOAT:
-					row[i] = s.ColumnFloat(i)
-				case sqlite3.TEXT:
-					row[i] = s.ColumnText(i)
-				case sqlite3.BLOB:
-					row[i] = s.ColumnBlob(i, nil)
-				}
+			if err := s.Columns(row...); err != nil {
+				panic(readError{err})
 			}
 			if !yield(row) {
 				return
@@ -255,6 +228,22 @@ func (d *Dump) rows(query string, args ...string) iter.Seq[[]any] {
 
 type readError struct{ error }
 
+// rowsOf gives rows of one of the schema's tables; none if it is not there.
+func (d *Dump) rowsOf(table, where string, args ...string) iter.Seq[[]any] {
+	if !d.has[table] {
+		return func(func([]any) bool) {}
+	}
+	return d.rows(d.selects[table]+where, args...)
+}
+
+// texts returns the first column of a query's rows.
+func (d *Dump) texts(query string, args ...string) (all []string) {
+	for row := range d.rows(query, args...) {
+		all = append(all, text(row[0]))
+	}
+	return all
+}
+
 // guard turns a readError into an error.
 func guard(err *error) {
 	if p := recover(); p != nil {
@@ -264,19 +253,6 @@ func guard(err *error) {
 		}
 		*err = e.error
 	}
-}
-
-// columns lists a table's, for a SELECT, with what names the row first and NULL for those that are not there.
-func (d *Dump) columns(table string) string {
-	list := []string{d.where[table]}
-	for _, c := range schema[table] {
-		c = strings.TrimSuffix(c, "*")
-		if !d.has[table+"."+c] {
-			c = "NULL"
-		}
-		list = append(list, c)
-	}
-	return "SELECT " + strings.Join(list, ", ") + " FROM " + table
 }
 
 // text is a value as text; "" for none.
@@ -296,21 +272,13 @@ func text(v any) string {
 
 // whole is a value as a whole number.
 func whole(v any) (int64, error) {
-	switch v := v.(type) {
-	case int64:
-		return v, nil
-	case float64:
-		if v == math.Trunc(v) && math.Abs(v) < 1<<53 {
-			return int64(v), nil
-		}
-	case string:
-		v = strings.TrimSpace(v)
-		if n, err := strconv.ParseInt(v, 10, 64); err == nil {
-			return n, nil
-		}
-		if f, err := strconv.ParseFloat(v, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 { // a number of JavaScript in a column of text
-			return int64(f), nil
-		}
+	s := strings.TrimSpace(text(v))
+	_, inexact := v.(float64)
+	if n, err := strconv.ParseInt(s, 10, 64); err == nil && !inexact {
+		return n, nil
+	}
+	if f, err := strconv.ParseFloat(s, 64); err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 { // a number of JavaScript
+		return int64(f), nil
 	}
 	return 0, fmt.Errorf("%s is no whole number", told(v))
 }
@@ -333,29 +301,16 @@ var layouts = []string{time.RFC3339Nano, "2006-01-02 15:04:05.999999999Z07:00", 
 
 // when reads a time in whatever form it is, and says which. A time without a zone is UTC, as SQLite's own.
 func when(v any) (at time.Time, form string, err error) {
-	switch n, notNumber := whole(v); {
-	case notNumber == nil && n > 0 && n < 1e11: // until the year 5138
-		return time.Unix(n, 0).UTC(), inSeconds, nil
-	case notNumber == nil && n > 0 && n < 1e14:
-		return time.UnixMilli(n).UTC(), inMillis, nil
-	}
-	s, ok := v.(string)
-	f, isFloat := v.(float64)
-	if ok {
-		parsed, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
-		f, isFloat = parsed, err == nil
-	}
-	switch {
-	case isFloat && f > 0 && f < 1e11:
+	s := strings.TrimSpace(text(v))
+	switch f, err := strconv.ParseFloat(s, 64); {
+	case err == nil && f > 0 && f < 1e11: // until the year 5138
 		return time.UnixMilli(int64(f * 1000)).UTC(), inSeconds, nil
-	case isFloat && f > 0 && f < 1e14:
+	case err == nil && f > 0 && f < 1e14:
 		return time.UnixMilli(int64(f)).UTC(), inMillis, nil
 	}
-	if ok {
-		for _, layout := range layouts {
-			if at, err := time.Parse(layout, strings.TrimSpace(s)); err == nil && at.Unix() >= 0 {
-				return at.UTC(), inISO, nil
-			}
+	for _, layout := range layouts {
+		if at, err := time.Parse(layout, s); err == nil && at.Unix() >= 0 {
+			return at.UTC(), inISO, nil
 		}
 	}
 	return time.Time{}, "", fmt.Errorf("%s is no time: ISO 8601 text, unix seconds and unix milliseconds are understood", told(v))

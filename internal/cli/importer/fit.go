@@ -24,7 +24,7 @@ type fitter struct {
 
 // fit changes a rule. An error means that it cannot come over.
 func (f *fitter) fit(rule *client.OldRule) error {
-	if to, ok := f.named[or(rule.Preset, "none")]; ok {
+	if to, ok := f.named[cmp.Or(rule.Preset, "none")]; ok {
 		rule.Preset = to
 	}
 	for old, to := range f.concepts {
@@ -77,22 +77,6 @@ func (f *fitter) tell(r *Report) {
 	}
 }
 
-func or(text, otherwise string) string {
-	if text == "" {
-		return otherwise
-	}
-	return text
-}
-
-// isolate sends a user that the cluster refuses without the rules and events for which it does: a bad row takes no other with it. What it
-// gives back is what became of the rest.
-func (r *run) isolate(ctx context.Context, u *user, why client.Fate) (client.Fate, error) {
-	if sifted, err := r.sift(ctx, u); err != nil || !sifted {
-		return why, err // the user itself is what cannot be, or only together they are too much
-	}
-	return r.ask(ctx, r.DryRun, u.OldUser)
-}
-
 // sift takes from a user the rules and events that the cluster refuses, and says whether there were any. It asks about a user of the same
 // kind that is not there, so that the answer is the same when the import of this one was broken off.
 func (r *run) sift(ctx context.Context, u *user) (sifted bool, err error) {
@@ -119,8 +103,7 @@ func (r *run) sift(ctx context.Context, u *user) (sifted bool, err error) {
 			seen[rule.ID] = true
 			continue
 		}
-		u.rules--
-		refuse("rules", rule.ID, or(f.Message, "there is another one of this id"))
+		refuse("rules", rule.ID, cmp.Or(f.Message, "there is another one of this id"))
 	}
 	var events []client.OldEvent
 	var halve func(some []client.OldEvent) error
@@ -135,7 +118,6 @@ func (r *run) sift(ctx context.Context, u *user) (sifted bool, err error) {
 		case f.Result == "imported":
 			events = append(events, some...)
 		case len(some) == 1:
-			u.events--
 			refuse("billing_events", some[0].ID, f.Message)
 		default:
 			return cmp.Or(halve(some[:len(some)/2]), halve(some[len(some)/2:]))
@@ -157,11 +139,19 @@ func (r *run) sift(ctx context.Context, u *user) (sifted bool, err error) {
 // ask has the cluster import one user, or say what would come of it.
 func (r *run) ask(ctx context.Context, dry bool, one client.OldUser) (client.Fate, error) {
 	fates, _, err := r.operator.Import(ctx, client.Import{DryRun: dry, Users: []client.OldUser{one}})
-	if err == nil && len(fates) != 1 {
-		err = errors.New("the cluster answered for others than it was asked about")
-	}
-	if err != nil {
-		return client.Fate{}, err
+	if err != nil || len(fates) != 1 {
+		return client.Fate{}, cmp.Or(err, errOthers)
 	}
 	return fates[0], nil
+}
+
+var errOthers = errors.New("the cluster answered for others than it was asked about")
+
+// isolate sends a user that the cluster refuses without the rules and events for which it does: a bad row takes no other with it. What it
+// gives back is what became of the rest.
+func (r *run) isolate(ctx context.Context, u *user, why client.Fate) (client.Fate, error) {
+	if sifted, err := r.sift(ctx, u); err != nil || !sifted {
+		return why, err // the user itself is what cannot be, or only together they are too much
+	}
+	return r.ask(ctx, r.DryRun, u.OldUser)
 }

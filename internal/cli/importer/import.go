@@ -15,24 +15,24 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // user is a row of users with what belongs to it.
 type user struct {
 	client.OldUser
-	row           any
-	rules, events int // rows, those that were not understood included
+	row any
 }
 
 // users reads all users with their rules and events. What cannot be understood goes into the report and nowhere else.
 func (d *Dump) users(r *Report, plans map[string]string, fit *fitter, yield func(user) error) error {
-	for row := range d.rows(d.columns("users")) {
+	for row := range d.rowsOf("users", "") {
 		u, err := d.user(r, row, plans, fit)
 		r.Tables["users"].Read++
 		if err != nil {
 			r.refuse("users", row[0], row[1], err)
-			r.Tables["rules"].add("refused", u.rules)
-			r.Tables["billing_events"].add("refused", u.events)
+			r.Tables["rules"].add("refused", len(u.Rules))
+			r.Tables["billing_events"].add("refused", len(u.Events))
 			continue
 		}
 		r.Credits.Dump += u.Credits
@@ -40,15 +40,18 @@ func (d *Dump) users(r *Report, plans map[string]string, fit *fitter, yield func
 			return err
 		}
 	}
-	for _, table := range []string{"rules", "billing_events"} {
-		c := r.Tables[table]
-		if all := int(d.Count(table)); all > c.Read {
-			r.note("%d rows of %s are of users that are not in the dump", all-c.Read, table)
-			c.add("refused", all-c.Read)
-			c.Read = all
-		}
-	}
+	d.orphans(r, "rules", "users that are not in the dump")
+	d.orphans(r, "billing_events", "users that are not in the dump")
 	return nil
+}
+
+// orphans refuses the rows of a table that no user or job has led to.
+func (d *Dump) orphans(r *Report, table, whose string) {
+	c := r.Tables[table]
+	if n := int(d.Count(table)) - c.Read; n > 0 {
+		r.note("%d rows of %s are of %s", n, table, whose)
+		c.Read, c.Refused = c.Read+n, c.Refused+n
+	}
 }
 
 func (d *Dump) user(r *Report, row []any, plans map[string]string, fit *fitter) (u user, err error) {
@@ -68,14 +71,7 @@ func (d *Dump) user(r *Report, row []any, plans map[string]string, fit *fitter) 
 		u.Plan = to
 	}
 	u.CreatedAt = time.Unix(0, 0).UTC()
-	if row[2] != nil {
-		if at, form, err := when(row[2]); err == nil {
-			u.CreatedAt = at
-			r.found("users.created_at", form)
-		} else {
-			r.problem(Problem{Table: "users", Row: text(row[0]), ID: u.ID, Why: fmt.Sprintf("created_at: %s; it comes over without", err)})
-		}
-	}
+	r.without("users", row, r.readTime(&u.CreatedAt, "users", "created_at", row[2]))
 	var credits error
 	u.Credits, credits = whole(row[4])
 	if asked {
@@ -85,9 +81,9 @@ func (d *Dump) user(r *Report, row []any, plans map[string]string, fit *fitter) 
 		u.Credits, credits = said.Credits, nil
 	}
 	if credits != nil {
-		err = cmp.Or(err, fmt.Errorf("credits: %w", credits))
+		err = fmt.Errorf("credits: %w", credits)
 	} else if u.Credits < 0 {
-		err = cmp.Or(err, fmt.Errorf("credits: %d; nobody may owe anything here", u.Credits))
+		err = fmt.Errorf("credits: %d; nobody may owe anything here", u.Credits)
 	}
 	d.rulesOf(r, &u, fit)
 	d.eventsOf(r, &u)
@@ -98,11 +94,7 @@ func (d *Dump) user(r *Report, row []any, plans map[string]string, fit *fitter) 
 }
 
 func (d *Dump) rulesOf(r *Report, u *user, fit *fitter) {
-	if !d.has["rules"] {
-		return
-	}
-	for row := range d.rows(d.columns("rules")+" WHERE user_id = ?", u.ID) {
-		u.rules++
+	for row := range d.rowsOf("rules", "WHERE user_id = ?", u.ID) {
 		r.Tables["rules"].Read++
 		rule, err := ruleOf(r, row, u.CreatedAt)
 		if err == nil {
@@ -110,7 +102,6 @@ func (d *Dump) rulesOf(r *Report, u *user, fit *fitter) {
 		}
 		if err != nil {
 			r.refuse("rules", row[0], row[1], err)
-			u.rules--
 			continue
 		}
 		u.Rules = append(u.Rules, rule)
@@ -125,50 +116,30 @@ func ruleOf(r *Report, row []any, otherwise time.Time) (rule client.OldRule, err
 	if rule.Protect, err = names(row[6]); err != nil {
 		return rule, err
 	}
-	var form string
-	if row[7] != nil {
-		if rule.CreatedAt, form, err = when(row[7]); err != nil {
-			return rule, fmt.Errorf("created_at: %w", err)
-		}
-		r.found("rules.created_at", form)
+	if err := r.readTime(&rule.CreatedAt, "rules", "created_at", row[7]); err != nil {
+		return rule, err
 	}
-	if rule.UpdatedAt = rule.CreatedAt; row[8] != nil {
-		if rule.UpdatedAt, form, err = when(row[8]); err != nil {
-			return rule, fmt.Errorf("updated_at: %w", err)
-		}
-		r.found("rules.updated_at", form)
-	}
-	return rule, nil
+	rule.UpdatedAt = rule.CreatedAt
+	err = r.readTime(&rule.UpdatedAt, "rules", "updated_at", row[8])
+	return rule, err
 }
 
 func (d *Dump) eventsOf(r *Report, u *user) {
-	if !d.has["billing_events"] {
-		return
-	}
-	n := 0
-	for row := range d.rows(d.columns("billing_events")+" WHERE user_id = ?", u.ID) {
-		n++
+	for row := range d.rowsOf("billing_events", "WHERE user_id = ?", u.ID) {
 		r.Tables["billing_events"].Read++
-		e := client.OldEvent{ID: cmp.Or(text(row[1]), fmt.Sprintf("row %s", text(row[0])), fmt.Sprintf("event %d", n)), Type: cmp.Or(text(row[3]), "unknown"), Ref: text(row[5]), CreatedAt: u.CreatedAt}
 		amount, err := whole(row[4])
+		e := client.OldEvent{ID: cmp.Or(text(row[1]), "row "+text(row[0])), Type: cmp.Or(text(row[3]), "unknown"), Amount: amount, Ref: text(row[5]), CreatedAt: u.CreatedAt}
 		if err != nil {
 			err = fmt.Errorf("amount: %w", err)
-		} else if row[6] != nil {
-			var form string
-			if e.CreatedAt, form, err = when(row[6]); err != nil {
-				err = fmt.Errorf("created_at: %w", err)
-			} else {
-				r.found("billing_events.created_at", form)
-			}
+		} else {
+			err = r.readTime(&e.CreatedAt, "billing_events", "created_at", row[6])
 		}
 		if err != nil {
 			r.refuse("billing_events", row[0], row[1], err)
 			continue
 		}
-		e.Amount = amount
 		u.Events = append(u.Events, e)
 	}
-	u.events = len(u.Events)
 	sort.SliceStable(u.Events, func(i, j int) bool { return u.Events[i].CreatedAt.Before(u.Events[j].CreatedAt) })
 }
 
@@ -200,73 +171,13 @@ var (
 	open = []string{"created", "uploaded", "pending", "queued", "running", "processing"}
 )
 
-// Open counts the jobs that had not ended, by their status.
-func (d *Dump) Open() (n int, told string, err error) {
-	defer guard(&err)
-	if !d.has["jobs_log"] {
-		return 0, "", nil
-	}
-	var parts []string
-	for row := range d.rows("SELECT lower(status), count(*) FROM jobs_log GROUP BY lower(status)") {
-		if slices.Contains(open, text(row[0])) {
-			count, _ := row[1].(int64)
-			n += int(count)
-			parts = append(parts, fmt.Sprintf("%d %s", count, text(row[0])))
-		}
-	}
-	told = strings.Join(parts, ", ")
-	var ids []string
-	for row := range d.rows("SELECT job_id, lower(status) FROM jobs_log ORDER BY rowid") {
-		if len(ids) < min(n, namesShown) && slices.Contains(open, text(row[1])) {
-			ids = append(ids, text(row[0]))
-		}
-	}
-	if n > 0 {
-		told += "): " + strings.Join(ids, ", ")
-	}
-	if n > len(ids) {
-		told += fmt.Sprintf(" and %d more", n-len(ids))
-	}
-	return n, told, nil
-}
-
-// inOrder gives the jobs' ids, the oldest first: the cluster lists jobs in the order in which it heard of them.
-func (d *Dump) inOrder(r *Report) []string {
-	type line struct {
-		id string
-		at time.Time
-	}
-	var all []line
-	seen := map[string]bool{}
-	for row := range d.rows(d.columns("jobs_log")) {
-		r.Tables["jobs_log"].Read++
-		id := text(row[1])
-		switch at, _, err := when(row[3]); {
-		case id == "" || seen[id]:
-			r.refuse("jobs_log", row[0], row[1], errors.New("it has no id, or there is another one of this id"))
-		default:
-			if err != nil {
-				at, _, _ = when(row[4])
-			}
-			seen[id] = true
-			all = append(all, line{id, at})
-		}
-	}
-	sort.SliceStable(all, func(i, j int) bool { return all[i].at.Before(all[j].at) })
-	ids := make([]string, len(all))
-	for i, l := range all {
-		ids[i] = l.id
-	}
-	return ids
-}
-
 // jobs reads all jobs with their items.
 func (d *Dump) jobs(r *Report, yield func(job) error) error {
 	if !d.has["jobs_log"] {
 		return nil
 	}
 	for _, id := range d.inOrder(r) {
-		for row := range d.rows(d.columns("jobs_log")+" WHERE job_id = ? LIMIT 1", id) {
+		for row := range d.rowsOf("jobs_log", "WHERE job_id = ? LIMIT 1", id) {
 			j, err := d.job(r, row)
 			if err != nil {
 				r.refuse("jobs_log", row[0], row[1], err)
@@ -278,12 +189,47 @@ func (d *Dump) jobs(r *Report, yield func(job) error) error {
 			}
 		}
 	}
-	if c, all := r.Tables["job_items_log"], int(d.Count("job_items_log")); all > c.Read {
-		r.note("%d rows of job_items_log are of jobs that were not understood or are not in the dump", all-c.Read)
-		c.add("refused", all-c.Read)
-		c.Read = all
-	}
+	d.orphans(r, "job_items_log", "jobs that were not understood or are not in the dump")
 	return nil
+}
+
+// inOrder gives the jobs' ids, the oldest first: the cluster lists jobs in the order in which it heard of them.
+func (d *Dump) inOrder(r *Report) (ids []string) {
+	created := map[string]time.Time{}
+	for row := range d.rowsOf("jobs_log", "") {
+		r.Tables["jobs_log"].Read++
+		id := text(row[1])
+		if _, seen := created[id]; id == "" || seen {
+			r.refuse("jobs_log", row[0], row[1], errors.New("it has no id, or there is another one of this id"))
+			continue
+		}
+		at, _, err := when(row[3])
+		if err != nil {
+			at, _, _ = when(row[4])
+		}
+		created[id], ids = at, append(ids, id)
+	}
+	sort.SliceStable(ids, func(i, j int) bool { return created[ids[i]].Before(created[ids[j]]) })
+	return ids
+}
+
+// refuseOpen returns an error that names the jobs that have not ended, if there are any.
+func (d *Dump) refuseOpen() error {
+	if !d.has["jobs_log"] {
+		return nil
+	}
+	from := " FROM jobs_log WHERE lower(status) IN ('" + strings.Join(open, "', '") + "')"
+	ids := d.texts("SELECT job_id" + from + " ORDER BY rowid")
+	if len(ids) == 0 {
+		return nil
+	}
+	shown := strings.Join(ids[:min(len(ids), namesShown)], ", ")
+	if len(ids) > namesShown {
+		shown += fmt.Sprintf(" and %d more", len(ids)-namesShown)
+	}
+	counts := d.texts("SELECT count(*) || ' ' || lower(status)" + from + " GROUP BY lower(status)")
+	return fmt.Errorf("%d jobs are still open in the other stack (%s): %s. Let them finish there and export again; or --open cancel brings them as canceled and refunds what was not done",
+		len(ids), strings.Join(counts, ", "), shown)
 }
 
 func (d *Dump) job(r *Report, row []any) (j job, err error) {
@@ -298,20 +244,17 @@ func (d *Dump) job(r *Report, row []any) (j job, err error) {
 		j.Error = cmp.Or(j.Error, "it was "+word+" when it was brought over")
 	}
 	j.times(r, row)
-	var unread error
-	if j.Concepts, unread = concepts(row[8]); unread != nil {
-		j.without(r, "concepts", unread)
-	}
-	if j.Protect, unread = names(row[9]); unread != nil {
-		j.without(r, "protect", unread)
-	}
+	j.Concepts, err = concepts(row[8])
+	r.without("jobs_log", row, err)
+	j.Protect, err = names(row[9])
+	r.without("jobs_log", row, err)
 	var params struct {
 		Items    int    `json:"item_count"`
 		Template string `json:"output_template"`
 	}
 	if s := text(row[10]); s != "" {
 		if err := json.Unmarshal([]byte(s), &params); err != nil {
-			j.without(r, "params_json", err)
+			r.without("jobs_log", row, fmt.Errorf("params_json: %w", err))
 		}
 	}
 	j.Template = params.Template
@@ -331,31 +274,16 @@ func (d *Dump) job(r *Report, row []any) (j job, err error) {
 	return j, nil
 }
 
-// without tells of a part of a job's row that cannot be understood: the job and its items come over all the same.
-func (j *job) without(r *Report, column string, why error) {
-	r.problem(Problem{Table: "jobs_log", Row: text(j.row), ID: j.ID, Why: fmt.Sprintf("%s: %s; it comes over without", column, why)})
-}
-
 func (j *job) times(r *Report, row []any) {
 	j.CreatedAt = time.Unix(0, 0).UTC()
-	if row[3] != nil {
-		if at, form, err := when(row[3]); err == nil {
+	if err := r.readTime(&j.CreatedAt, "jobs_log", "created_at", row[3]); err != nil {
+		r.without("jobs_log", row, err)
+		if at, _, err := when(row[4]); err == nil {
 			j.CreatedAt = at
-			r.found("jobs_log.created_at", form)
-		} else {
-			j.without(r, "created_at", err)
-			if at, _, err := when(row[4]); err == nil {
-				j.CreatedAt = at
-			}
 		}
 	}
-	if j.FinishedAt = j.CreatedAt; row[4] != nil && text(row[4]) != "" {
-		if at, form, err := when(row[4]); err == nil {
-			j.FinishedAt = at
-			r.found("jobs_log.finished_at", form)
-		} else {
-			j.without(r, "finished_at", err)
-		}
+	if j.FinishedAt = j.CreatedAt; text(row[4]) != "" {
+		r.without("jobs_log", row, r.readTime(&j.FinishedAt, "jobs_log", "finished_at", row[4]))
 	}
 	if j.FinishedAt.Before(j.CreatedAt) {
 		r.note("some jobs have ended before they began: both are when they began")
@@ -378,20 +306,13 @@ func (d *Dump) itemsOf(r *Report, j *job, least int) {
 		}
 	}
 	grow(least)
-	if !d.has["job_items_log"] {
-		return
-	}
-	ours := map[string]func(int) string{
-		"inputs":  func(i int) string { return fmt.Sprintf("inputs/%s/%s/%d.jpg", j.User, j.ID, i) },
-		"outputs": func(i int) string { return fmt.Sprintf("outputs/%s/%s/%d_result.png", j.User, j.ID, i) },
-	}
-	foreign := func(kind string, i int, key string) string {
-		if key == ours[kind](i) {
+	foreign := func(ours string, i int, key string) string {
+		if key == fmt.Sprintf(ours, j.User, j.ID, i) {
 			return ""
 		}
 		return key
 	}
-	for row := range d.rows(d.columns("job_items_log")+" WHERE job_id = ?", j.ID) {
+	for row := range d.rowsOf("job_items_log", "WHERE job_id = ?", j.ID) {
 		r.Tables["job_items_log"].Read++
 		n, err := whole(row[2])
 		if err != nil || n < 0 || n >= mostItems {
@@ -407,12 +328,12 @@ func (d *Dump) itemsOf(r *Report, j *job, least int) {
 			continue
 		}
 		j.items++
-		it := client.OldItem{Status: status, Input: foreign("inputs", i, text(row[4])), Error: text(row[6])}
+		it := client.OldItem{Status: status, Input: foreign("inputs/%s/%s/%d.jpg", i, text(row[4])), Error: text(row[6])}
 		if !ended {
 			it.Status, it.Error = left.Status, cmp.Or(it.Error, left.Error)
 		}
 		if it.Status == client.Done {
-			it.Output = foreign("outputs", i, text(row[5]))
+			it.Output = foreign("outputs/%s/%s/%d_result.png", i, text(row[5]))
 		}
 		j.Items[i] = it
 	}
@@ -486,7 +407,7 @@ type run struct {
 	dump     *Dump
 	operator *client.Operator
 	report   *Report
-	progress *Progress
+	progress *show.Progress
 	presets  map[string]client.PresetSettings // of the cluster
 
 	part  client.Import
@@ -500,23 +421,21 @@ type run struct {
 }
 
 // Import brings a dump over. The report is of use also when an error comes with it: it tells what had been done by then.
-func Import(ctx context.Context, d *Dump, o *client.Operator, opt Options, p *Progress) (report *Report, err error) {
+func Import(ctx context.Context, d *Dump, o *client.Operator, opt Options, p *show.Progress) (report *Report, err error) {
 	r := &run{Options: opt, dump: d, operator: o, report: newReport(), progress: p, would: map[string]bool{}}
 	r.report.DryRun = opt.DryRun
 	defer guard(&err)
 	if err := r.busy(); err != nil {
 		return nil, err
 	}
-	open, told, err := d.Open()
+	if err := d.refuseOpen(); err != nil && !opt.CancelOpen {
+		return nil, err
+	}
+	now, err := o.Settings(ctx)
 	if err != nil {
 		return r.report, err
 	}
-	if open > 0 && !opt.CancelOpen {
-		return nil, fmt.Errorf("%d jobs are still open in the other stack (%s. Let them finish there and export again; or --open cancel brings them as canceled and refunds what was not done", open, told)
-	}
-	if err := r.askPresets(ctx); err != nil {
-		return r.report, err
-	}
+	r.presets = now.Settings.Presets // old rules are held against them
 	if opt.Strict {
 		if err := r.strict(); err != nil {
 			return r.report, err
@@ -562,13 +481,6 @@ func (r *run) busy() error {
 		r.progress.Warn(w)
 	}
 	return nil
-}
-
-// askPresets asks which presets the cluster has: old rules are held against them.
-func (r *run) askPresets(ctx context.Context) error {
-	now, err := r.operator.Settings(ctx)
-	r.presets = now.Settings.Presets
-	return err
 }
 
 func (r *run) fitter() *fitter {
@@ -647,7 +559,7 @@ func (r *run) flush(ctx context.Context) error {
 		return err
 	}
 	if len(users) != len(r.users) || len(jobs) != len(r.jobs) {
-		return errors.New("the cluster answered for others than it was asked about")
+		return errOthers
 	}
 	for i, f := range users {
 		if f.Result == "there" && f.Next > 0 { // an earlier run was broken off within it
@@ -673,14 +585,14 @@ func (r *run) flush(ctx context.Context) error {
 
 // sendLong sends a user whose events are too many for one part, from where the cluster has them.
 func (r *run) sendLong(ctx context.Context, u user) error {
-	all, overall := u.Events, client.Fate{}
+	part, all, overall := u.OldUser, u.Events, client.Fate{}
 	for from := 0; ; {
 		next := min(from+partEvents, len(all))
-		u.From, u.More, u.Events = from, next < len(all), all[from:next]
+		part.From, part.More, part.Events = from, next < len(all), all[from:next]
 		if from > 0 {
-			u.Rules = nil
+			part.Rules = nil
 		}
-		f, err := r.ask(ctx, r.DryRun, u.OldUser)
+		f, err := r.ask(ctx, r.DryRun, part)
 		if err != nil {
 			return err
 		}
@@ -692,7 +604,6 @@ func (r *run) sendLong(ctx context.Context, u user) error {
 		}
 		from = f.Next
 	}
-	u.Events = all
 	r.countUser(u, overall)
 	return nil
 }
@@ -700,8 +611,8 @@ func (r *run) sendLong(ctx context.Context, u user) error {
 func (r *run) countUser(u user, f client.Fate) {
 	t := r.report.Tables
 	t["users"].add(f.Result, 1)
-	t["rules"].add(f.Result, u.rules)
-	t["billing_events"].add(f.Result, u.events)
+	t["rules"].add(f.Result, len(u.Rules))
+	t["billing_events"].add(f.Result, len(u.Events))
 	switch f.Result {
 	case "imported":
 		r.report.Credits.Imported += u.Credits
@@ -730,12 +641,7 @@ func (r *run) countJob(j job, f client.Fate) {
 	}
 }
 
-func because(f client.Fate) string {
-	if f.Code == "" {
-		return f.Result + ": " + f.Message
-	}
-	return f.Code + ": " + f.Message
-}
+func because(f client.Fate) string { return cmp.Or(f.Code, f.Result) + ": " + f.Message }
 
 // compare asks the cluster what the users have that were imported now.
 func (r *run) compare(ctx context.Context) error {
@@ -743,9 +649,7 @@ func (r *run) compare(ctx context.Context) error {
 		return nil
 	}
 	sum := int64(0)
-	for all := r.taken; len(all) > 0; {
-		some := all[:min(len(all), 500)]
-		all = all[len(some):]
+	for some := range slices.Chunk(r.taken, 500) {
 		ids := make([]string, len(some))
 		for i, id := range some {
 			ids[i] = sqlite3.Quote(id)

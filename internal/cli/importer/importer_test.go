@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/show"
 )
 
 // old is the schema of the stack that Stoker replaces, as its export begins.
@@ -131,7 +132,7 @@ func brought(t *testing.T, d *Dump, opt Options) (*cluster, *Report, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := NewProgress(t.Output(), false)
+	p := show.NewProgress(t.Output(), false)
 	defer p.Close()
 	report, err := Import(t.Context(), d, dialled.Operator(), opt, p)
 	return c, report, err
@@ -250,6 +251,7 @@ INSERT INTO job_items_log VALUES('j1',0,'done','inputs/u1/j1/0.jpg','outputs/u1/
 
 // TestOpen_asTheyCome: every way in which a dump is written comes to the same.
 func TestOpen_asTheyCome(t *testing.T) {
+	t.Parallel()
 	const trigger = "CREATE TRIGGER touch AFTER UPDATE ON rules BEGIN\n  UPDATE rules SET updated_at = 1 WHERE id = NEW.id; -- newest first\n  DELETE FROM users;\nEND;\n"
 	encoded := func(e encoding.Encoding, text string) string {
 		out, err := e.NewEncoder().String(text)
@@ -410,6 +412,7 @@ func TestImport_parts(t *testing.T) {
 
 // TestImport_tooLarge: a job that fits no request is named, and those beside it come over.
 func TestImport_tooLarge(t *testing.T) {
+	t.Parallel()
 	var b strings.Builder
 	b.WriteString("INSERT INTO users VALUES('u1',1710064800,'free',10,NULL,NULL,NULL);\n")
 	for _, id := range []string{"before", "huge", "behind"} {
@@ -444,5 +447,16 @@ ATTACH '/etc/passwd' AS x;
 			t.Errorf("%s is taken for a dump", name)
 			d.Close()
 		}
+	}
+}
+
+// A dump whose tables cannot be looked at is an error, not a panic.
+func TestOpen_unreadableTable(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "dump.sql")
+	if err := os.WriteFile(path, []byte("CREATE VIEW users AS SELECT * FROM gone;\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(t.Context(), path); err == nil || !strings.Contains(err.Error(), "gone") {
+		t.Errorf("got %v", err)
 	}
 }

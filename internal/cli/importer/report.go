@@ -6,11 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"github.com/jedib0t/go-pretty/v6/progress"
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/show"
@@ -129,13 +125,6 @@ func (r *Report) compared(id string, f client.Fate) {
 	}
 }
 
-func (r *Report) found(column, form string) {
-	if r.Times[column] == nil {
-		r.Times[column] = map[string]int{}
-	}
-	r.Times[column][form]++
-}
-
 func (c *Count) add(result string, n int) {
 	switch result {
 	case "imported":
@@ -178,7 +167,7 @@ func (r *Report) printRows(w io.Writer) {
 	t := show.Table(w, "table", "read", imported, "there already", "in conflict", "refused")
 	for _, name := range tableOrder {
 		c := r.Tables[name]
-		t.AppendRow(table.Row{name, c.Read, c.Imported, c.There, c.Conflict, c.Refused})
+		t.Row(name, c.Read, c.Imported, c.There, c.Conflict, c.Refused)
 	}
 	t.Render()
 	source := "in the dump"
@@ -236,7 +225,7 @@ func (e Earlier) print(w io.Writer, dry bool) {
 				here = "would be settled"
 			}
 		}
-		t.AppendRow(table.Row{show.Plain(c.ID), fmt.Sprintf("%+d", c.Credits), show.Plain(c.Plan), c.Rules, here})
+		t.Row(c.ID, fmt.Sprintf("%+d", c.Credits), c.Plan, c.Rules, here)
 	}
 	t.Render()
 	if more := e.Changed + e.Settled - len(e.Changes); more > 0 {
@@ -250,7 +239,7 @@ func (r *Report) printProblems(w io.Writer) {
 	}
 	t := show.Table(w, "table", "rowid", "id", "why")
 	for _, p := range r.Problems {
-		t.AppendRow(table.Row{p.Table, p.Row, show.Plain(p.ID), show.Plain(p.Why)})
+		t.Row(p.Table, p.Row, p.ID, p.Why)
 	}
 	t.Render()
 	if r.More > 0 {
@@ -258,97 +247,27 @@ func (r *Report) printProblems(w io.Writer) {
 	}
 }
 
-// tellEvery is how often a line says how far it is, where there is no terminal.
-const tellEvery = 10 * time.Second
-
-// Progress shows how far something is: a bar on a terminal, else a line now and then.
-type Progress struct {
-	w     io.Writer
-	bars  progress.Writer // nil: there is no terminal
-	over  chan struct{}
-	mu    sync.Mutex
-	what  string
-	total int64
-	done  int64
-	next  time.Time
-	bar   *progress.Tracker
+// readTime reads a column's time into at, which stays as it is if there is none, and counts the form that it had.
+func (r *Report) readTime(at *time.Time, table, column string, v any) error {
+	if v == nil {
+		return nil
+	}
+	t, form, err := when(v)
+	if err != nil {
+		return fmt.Errorf("%s: %w", column, err)
+	}
+	name := table + "." + column
+	if r.Times[name] == nil {
+		r.Times[name] = map[string]int{}
+	}
+	r.Times[name][form]++
+	*at = t
+	return nil
 }
 
-// NewProgress shows on w. Call Close.
-func NewProgress(w io.Writer, terminal bool) *Progress {
-	p := &Progress{w: w, over: make(chan struct{})}
-	if !terminal {
-		close(p.over)
-		return p
+// without tells of a column that cannot be understood, if why is not nil: the rest of its row comes over all the same.
+func (r *Report) without(table string, row []any, why error) {
+	if why != nil {
+		r.problem(Problem{Table: table, Row: text(row[0]), ID: text(row[1]), Why: why.Error() + "; it comes over without"})
 	}
-	p.bars = progress.NewWriter()
-	p.bars.SetOutputWriter(w)
-	p.bars.SetUpdateFrequency(200 * time.Millisecond)
-	p.bars.SetMessageLength(20)
-	go func() { defer close(p.over); p.bars.Render() }()
-	return p
-}
-
-// Begin ends what was before and shows total of something; bytes are told as such.
-func (p *Progress) Begin(what string, total int64, bytes bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.end()
-	p.what, p.total, p.done, p.next = what, total, 0, time.Now().Add(tellEvery)
-	if p.bars != nil {
-		p.bar = &progress.Tracker{Message: what, Total: max(total, 1), AutoStopDisabled: true}
-		if bytes {
-			p.bar.Units = progress.UnitsBytes
-		}
-		p.bars.AppendTracker(p.bar)
-	}
-}
-
-// Add says that n more are done.
-func (p *Progress) Add(n int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.done += n
-	if p.bar != nil {
-		p.bar.SetValue(p.done)
-	} else if now := time.Now(); p.bars == nil && now.After(p.next) {
-		p.next = now.Add(tellEvery)
-		fmt.Fprintf(p.w, "%s: %d of %d\n", p.what, p.done, p.total)
-	}
-}
-
-// Warn shows a sentence at once, above what is shown.
-func (p *Progress) Warn(text string) {
-	if p.bars != nil {
-		p.bars.Log("WARNING: %s.", text)
-		return
-	}
-	fmt.Fprintf(p.w, "WARNING: %s.\n", text)
-}
-
-// More makes the total larger: it is found out on the way.
-func (p *Progress) More(n int64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.total += n; p.bar != nil {
-		p.bar.UpdateTotal(p.total)
-	}
-}
-
-func (p *Progress) end() {
-	if p.bar != nil {
-		p.bar.MarkAsDone()
-		p.bar = nil
-	}
-}
-
-// Close leaves the last state on the screen.
-func (p *Progress) Close() {
-	p.mu.Lock()
-	p.end()
-	p.mu.Unlock()
-	if p.bars != nil {
-		p.bars.Stop()
-	}
-	<-p.over
 }

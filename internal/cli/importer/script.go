@@ -110,7 +110,7 @@ func (s *script) excuse(one string, err error) error {
 	insert, row := strings.CutPrefix(one, "INSERT INTO ")
 	table := ofOurs(one)
 	switch {
-	case table == "" && (s.failed > 0 || !s.dump.none()), strings.Contains(err.Error(), "already exists"):
+	case table == "" && (s.failed > 0 || s.dump.texts("SELECT 1 FROM sqlite_schema LIMIT 1") != nil), strings.Contains(err.Error(), "already exists"):
 		if table == "" {
 			s.failed++
 		}

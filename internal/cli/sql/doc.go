@@ -1,6 +1,6 @@
 // Package sql is how `stoker sql` and `stoker export` read statements and show or keep answers.
 //
-// [Split] takes a text apart into statements, a [Printer] shows an answer in one of its [Modes], [Save] makes an SQLite file of an
+// [Split] takes a text apart into statements, [Print] shows an answer in one of its [Modes], [Save] makes an SQLite file of an
 // export.
 //
 // # Invariants

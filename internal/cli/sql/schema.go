@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -29,31 +28,25 @@ type schemaColumn struct {
 
 // ReadSchema reads the answer to SchemaStatement.
 func ReadSchema(rows *client.SQLRows) (s Schema, err error) {
-	for {
-		row, err := rows.Next()
-		if errors.Is(err, io.EOF) {
-			return s, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+	err = each(rows, func(row []any) error {
 		text := func(i int) string { v, _ := row[i].(string); return v }
 		if len(s) == 0 || s[len(s)-1].name != text(0) {
 			s = append(s, schemaTable{name: text(0), about: text(1)})
 		}
 		last := &s[len(s)-1]
 		last.columns = append(last.columns, schemaColumn{text(2), text(3), text(5), row[4] == int64(1)})
-	}
+		return nil
+	})
+	return s, err
 }
 
 // Tables lists the tables.
-func (s Schema) Tables(w io.Writer) error {
+func (s Schema) Tables(w io.Writer) {
 	t := show.Table(w, "table", "what it holds")
 	for _, table := range s {
-		t.AppendRow([]any{show.Plain(table.name), show.Plain(table.about)})
+		t.Row(table.name, table.about)
 	}
 	t.Render()
-	return nil
 }
 
 // Print writes the tables, or one, as SQL would declare them.

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"encoding"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 func (l *line) cobra(c *command) *cobra.Command {
 	acts := c.acting()
 	made := &cobra.Command{Use: c.name, Short: c.help, Hidden: c.hidden}
-	made.Args = func(cmd *cobra.Command, args []string) error { return c.take(cmd, args) }
+	made.Args = c.take
 	made.RunE = func(*cobra.Command, []string) error {
 		l.ran = true
 		return l.Run(acts.target)
@@ -33,8 +34,8 @@ func (l *line) cobra(c *command) *cobra.Command {
 		}
 		c.show(l.Out)
 	})
-	made.ValidArgsFunction = l.completeArgument(acts)
 	if acts != nil {
+		made.ValidArgsFunction = l.completeArgument(acts)
 		acts.declare(made.Flags())
 		acts.mark(made)
 		made.PreRunE = func(cmd *cobra.Command, _ []string) error { return acts.check(cmd.Flags()) }
@@ -50,7 +51,7 @@ func (l *line) cobra(c *command) *cobra.Command {
 func (c *command) declare(set *pflag.FlagSet) {
 	set.SortFlags = false
 	for _, p := range c.pick(false) {
-		f := &pflag.Flag{Name: p.name, Shorthand: p.short, Usage: p.text(), Value: p.value(), Hidden: p.hidden}
+		f := &pflag.Flag{Name: p.name, Shorthand: p.short, Usage: p.text(), Value: p, Hidden: p.hidden}
 		if p.isBool() {
 			f.NoOptDefVal = "true"
 		}
@@ -58,35 +59,35 @@ func (c *command) declare(set *pflag.FlagSet) {
 	}
 }
 
-// sides are the flags that exclude each other, by the name that they share.
-func (c *command) sides() map[string][]*param {
-	sides := map[string][]*param{}
-	for _, p := range c.params {
-		if p.xor != "" {
-			sides[p.xor] = append(sides[p.xor], p)
+// choices returns the flags, those that exclude each other together and all others alone.
+func (c *command) choices() (all []choice) {
+	for _, p := range c.pick(false) {
+		i := slices.IndexFunc(all, func(one choice) bool { return p.xor != "" && one.xor == p.xor })
+		if i < 0 {
+			i, all = len(all), append(all, choice{xor: p.xor})
 		}
+		all[i].names = append(all[i].names, p.name)
+		all[i].usage = append(all[i].usage, p.said()+"="+p.place())
+		all[i].required = all[i].required || p.required
 	}
-	return sides
+	return all
+}
+
+// choice is flags of which at most one may be given.
+type choice struct {
+	xor          string
+	names, usage []string
+	required     bool // one must be given
 }
 
 // mark tells cobra, and so completion, what goes together.
 func (c *command) mark(made *cobra.Command) {
-	for _, p := range c.pick(false) {
-		if p.required && p.xor == "" {
-			if err := made.MarkFlagRequired(p.name); err != nil {
-				panic(err) // it was declared
-			}
+	for _, one := range c.choices() {
+		if one.xor != "" {
+			made.MarkFlagsMutuallyExclusive(one.names...)
 		}
-	}
-	for _, side := range c.sides() {
-		var names []string
-		required := false
-		for _, p := range side {
-			names, required = append(names, p.name), required || p.required
-		}
-		made.MarkFlagsMutuallyExclusive(names...)
-		if required {
-			made.MarkFlagsOneRequired(names...)
+		if one.required {
+			made.MarkFlagsOneRequired(one.names...)
 		}
 	}
 }
@@ -98,16 +99,9 @@ func (c *command) take(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return unexpected(cmd, args[0])
 		}
-		var names []string
-		for _, child := range c.children {
-			if !child.hidden {
-				names = append(names, child.name)
-			}
-		}
-		return fmt.Errorf("%s what? %s", c.name, orList(names))
+		return fmt.Errorf("%s what? %s", c.name, orList(c.names()))
 	}
 	for _, p := range acts.pick(true) {
-		v := p.value()
 		switch {
 		case len(args) == 0 && !p.optional:
 			return fmt.Errorf("%s is missing: %s", p.said(), p.text())
@@ -119,7 +113,7 @@ func (c *command) take(cmd *cobra.Command, args []string) error {
 			n = len(args)
 		}
 		for _, arg := range args[:n] {
-			if err := v.Set(arg); err != nil {
+			if err := p.Set(arg); err != nil {
 				return fmt.Errorf("%s %s: %w", p.said(), arg, err)
 			}
 		}
@@ -136,25 +130,14 @@ func (c *command) check(set *pflag.FlagSet) error {
 	if err := c.environment(set); err != nil {
 		return err
 	}
-	sides := c.sides()
 	var missing []string
-	for _, p := range c.pick(false) {
-		var given, all []string
-		of := []*param{p}
-		if p.xor != "" {
-			of = sides[p.xor]
-		}
-		for _, one := range of {
-			all = append(all, one.said()+"="+one.place())
-			if set.Changed(one.name) {
-				given = append(given, one.said())
-			}
-		}
+	for _, one := range c.choices() {
+		given := slices.DeleteFunc(one.names, func(name string) bool { return !set.Changed(name) })
 		if len(given) > 1 {
-			return fmt.Errorf("%s exclude each other", strings.Join(given, " and "))
+			return fmt.Errorf("--%s exclude each other", strings.Join(given, " and --"))
 		}
-		if p.required && len(given) == 0 && p == of[0] {
-			missing = append(missing, strings.Join(all, " or "))
+		if one.required && len(given) == 0 {
+			missing = append(missing, strings.Join(one.usage, " or "))
 		}
 	}
 	if len(missing) > 0 {
@@ -171,8 +154,7 @@ func (c *command) environment(set *pflag.FlagSet) error {
 			continue
 		}
 		if err := set.Set(p.name, text); err != nil {
-			var wrong *pflag.InvalidValueError
-			if errors.As(err, &wrong) {
+			if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 				err = wrong.Unwrap()
 			}
 			return fmt.Errorf("%s=%s (for %s): %w", p.env, text, p.said(), err)
@@ -253,10 +235,18 @@ type param struct {
 	positional, optional       bool
 	required, hidden           bool
 	field                      reflect.Value
+	given                      bool // a slice's default gives way to the first that is given
 }
 
 // helper is a command that has more to say.
 type helper interface{ Help() string }
+
+// Flag is a flag of text that no field declares. A command lists such flags in a method Flags() []Flag, and keeps the slice.
+type Flag struct {
+	Name, Group string
+	Tag         reflect.StructTag // help, metavar, and a default that is only shown
+	Value       *string           // nil: not given
+}
 
 // read takes a struct into a command: more commands, or flags and arguments.
 func (c *command) read(structure any) {
@@ -283,6 +273,15 @@ func (c *command) read(structure any) {
 		}
 		c.children = append(c.children, child)
 	}
+	if more, ok := structure.(interface{ Flags() []Flag }); ok {
+		flags := more.Flags()
+		for i, f := range flags {
+			c.params = append(c.params, &param{
+				name: f.Name, group: f.Group, help: f.Tag.Get("help"), metavar: f.Tag.Get("metavar"), def: f.Tag.Get("default"),
+				field: reflect.ValueOf(&flags[i].Value).Elem(),
+			})
+		}
+	}
 	if len(c.children) > 0 && len(c.params) > 0 {
 		panic(fmt.Sprintf("table: %s has commands, and flags or arguments of its own", c.path()))
 	}
@@ -294,9 +293,7 @@ func (c *command) flags(field reflect.StructField, v reflect.Value, prefix, grou
 	if !field.IsExported() && !field.Anonymous {
 		return nil // the command's own
 	}
-	if of := tag.Get("group"); of != "" {
-		group = of
-	}
+	group = cmp.Or(tag.Get("group"), group)
 	if field.Type.Kind() == reflect.Struct && (field.Anonymous || has(field, "embed")) {
 		var lent []*param
 		for i := range v.NumField() {
@@ -318,7 +315,7 @@ func (c *command) flags(field reflect.StructField, v reflect.Value, prefix, grou
 		panic(fmt.Sprintf("table: field %s of %s is a %s, which is no flag", field.Name, c.path(), field.Type))
 	}
 	if p.def != "" {
-		if err := p.value().put(p.def); err != nil { // no check: a default file need not exist
+		if err := p.put(p.def); err != nil { // no check: a default file need not exist
 			panic(fmt.Sprintf("table: default of %s of %s: %v", p.name, c.path(), err))
 		}
 	}
@@ -357,6 +354,16 @@ func (c *command) path() string {
 	return c.parent.path() + " " + c.name
 }
 
+// names are those of the commands below c that are not hidden.
+func (c *command) names() (names []string) {
+	for _, child := range c.children {
+		if !child.hidden {
+			names = append(names, child.name)
+		}
+	}
+	return names
+}
+
 // acting is the command that c stands for: itself, its standard one, or none.
 func (c *command) acting() *command {
 	if len(c.children) > 0 {
@@ -382,14 +389,6 @@ func (p *param) said() string {
 	}
 	return "--" + p.name
 }
-
-// value is a field as pflag fills it in.
-type value struct {
-	*param
-	given bool // a slice's default gives way to the first that is given
-}
-
-func (p *param) value() *value { return &value{param: p} }
 
 var (
 	duration = reflect.TypeFor[time.Duration]()
@@ -419,31 +418,26 @@ func (p *param) slice() bool {
 func (p *param) isBool() bool { return p.field.Kind() == reflect.Bool }
 
 // String is what pflag thinks the default is; the help knows better.
-func (v *value) String() string { return "" }
+func (p *param) String() string { return "" }
 
 // Type tells cobra which flags may stand more than once.
-func (v *value) Type() string {
+func (p *param) Type() string {
 	switch {
-	case v.slice():
+	case p.slice():
 		return "stringSlice"
-	case v.isBool():
+	case p.isBool():
 		return "bool"
 	}
 	return "string"
 }
 
 // Set takes what stands on the line, or in the environment.
-func (v *value) Set(s string) error {
-	for _, one := range v.parts(s) {
-		if v.enum != nil && !slices.Contains(v.enum, one) {
-			return fmt.Errorf("give %s", orList(v.choices()))
-		}
+func (p *param) Set(s string) error {
+	if !p.given {
+		p.field.SetZero()
 	}
-	if !v.given && v.slice() {
-		v.field.SetZero()
-	}
-	v.given = true
-	return v.put(s)
+	p.given = true
+	return p.put(s)
 }
 
 // choices are what an enum allows, without the empty one that stands for all.
@@ -459,79 +453,61 @@ func (p *param) parts(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
 }
 
-// put fills the field in.
-func (v *value) put(s string) error {
-	for _, one := range v.parts(s) {
-		place := v.field
+// parse reads one value; a slice gets it appended. Its errors say what to give instead.
+func parse(place reflect.Value, s string) (err error) {
+	var want string
+	switch to := place.Addr().Interface().(type) {
+	case *time.Time:
+		want, err = "a time, as in 2026-01-02T15:04:05Z", to.UnmarshalText([]byte(s))
+	case encoding.TextUnmarshaler:
+		return to.UnmarshalText([]byte(s))
+	case *time.Duration:
+		want = "a duration, as in 90s, 15m or 2h"
+		*to, err = time.ParseDuration(s)
+	default:
+		var v any = s
 		switch {
-		case v.slice():
-			place = reflect.New(v.field.Type().Elem()).Elem()
 		case place.Kind() == reflect.Pointer:
-			place = reflect.New(place.Type().Elem()).Elem()
+			place.Set(reflect.New(place.Type().Elem()))
+			return parse(place.Elem(), s)
+		case place.Kind() == reflect.Slice:
+			place.Set(reflect.Append(place, reflect.Zero(place.Type().Elem())))
+			return parse(place.Index(place.Len()-1), s)
+		case place.Kind() == reflect.Bool:
+			want = "true or false"
+			v, err = strconv.ParseBool(s)
+		case place.CanFloat():
+			want = "a number"
+			v, err = strconv.ParseFloat(s, 64)
+		case place.CanUint():
+			want = "a whole number, 0 or more"
+			v, err = strconv.ParseUint(s, 10, place.Type().Bits())
+		case place.CanInt():
+			want = "a whole number"
+			v, err = strconv.ParseInt(s, 10, place.Type().Bits())
 		}
-		if v.given {
-			var err error
-			if one, err = onDisk(v.kind, one); err != nil {
-				return err
-			}
-		}
-		if err := parse(place, one); err != nil {
-			return err
-		}
-		switch {
-		case v.slice():
-			v.field.Set(reflect.Append(v.field, place))
-		case v.field.Kind() == reflect.Pointer:
-			v.field.Set(place.Addr())
-		}
+		place.Set(reflect.ValueOf(v).Convert(place.Type()))
+	}
+	if err != nil {
+		return errors.New("give " + want)
 	}
 	return nil
 }
 
-// parse reads one value. Its errors say what to give instead.
-func parse(place reflect.Value, s string) error {
-	if at, ok := place.Addr().Interface().(*time.Time); ok {
-		if at.UnmarshalText([]byte(s)) != nil {
-			return errors.New("give a time, as in 2026-01-02T15:04:05Z")
+// put fills the field in.
+func (p *param) put(s string) (err error) {
+	for _, one := range p.parts(s) {
+		if p.given {
+			if p.enum != nil && !slices.Contains(p.enum, one) {
+				return fmt.Errorf("give %s", orList(p.choices()))
+			}
+			if one, err = onDisk(p.kind, one); err != nil {
+				return err
+			}
 		}
-		return nil
-	}
-	if t, ok := place.Addr().Interface().(encoding.TextUnmarshaler); ok {
-		return t.UnmarshalText([]byte(s))
-	}
-	switch kind := place.Kind(); {
-	case place.Type() == duration:
-		d, err := time.ParseDuration(s)
-		if err != nil {
-			return errors.New("give a duration, as in 90s, 15m or 2h")
+		if err := parse(p.field, one); err != nil {
+			return err
 		}
-		place.SetInt(int64(d))
-	case kind == reflect.String:
-		place.SetString(s)
-	case kind == reflect.Bool:
-		b, err := strconv.ParseBool(s)
-		if err != nil {
-			return errors.New("give true or false")
-		}
-		place.SetBool(b)
-	case kind == reflect.Float64:
-		f, err := strconv.ParseFloat(s, 64)
-		if err != nil {
-			return errors.New("give a number")
-		}
-		place.SetFloat(f)
-	case place.CanUint():
-		n, err := strconv.ParseUint(s, 10, place.Type().Bits())
-		if err != nil {
-			return errors.New("give a whole number, 0 or more")
-		}
-		place.SetUint(n)
-	default:
-		n, err := strconv.ParseInt(s, 10, place.Type().Bits())
-		if err != nil {
-			return errors.New("give a whole number")
-		}
-		place.SetInt(n)
 	}
 	return nil
 }

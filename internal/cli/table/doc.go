@@ -18,7 +18,7 @@
 // Tags of a flag: name (the field's, in-dashes), short, help, default, metavar, enum:"a,b", env, group, hidden, required, type
 // (existingfile, existingdir or path), xor:"NAME" (at most one of those that say NAME; if one of them is required, one it must be), complete
 // (what the shell offers: see [Table.Offer]). An argument is arg:"", and optional:"" if it may be left out; one that is a slice takes the rest.
-// Structs without a name, and those that say embed:"", lend their fields, under prefix:"…" if they say so.
+// Structs without a name, and those that say embed:"", lend their fields, under prefix:"…" if they say so. See also [Flag].
 //
 // Fields are strings, booleans, numbers, durations, what unmarshals text, pointers to these (nil: not given), and slices of these,
 // which take commas and repetition.

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -71,18 +72,12 @@ func (c *command) usage() string {
 		return parts[0] + " <command>"
 	}
 	flags := c.pick(false)
-	sides := c.sides()
-	for _, p := range flags {
-		switch side := sides[p.xor]; {
-		case !p.required:
-		case p.xor == "":
-			parts = append(parts, p.said()+"="+p.place())
-		case side[0] == p:
-			var all []string
-			for _, one := range side {
-				all = append(all, one.said()+"="+one.place())
-			}
-			parts = append(parts, "("+strings.Join(all, " | ")+")")
+	for _, one := range c.choices() {
+		switch {
+		case one.required && one.xor == "":
+			parts = append(parts, one.usage[0])
+		case one.required:
+			parts = append(parts, "("+strings.Join(one.usage, " | ")+")")
 		}
 	}
 	for _, p := range c.pick(true) {
@@ -119,11 +114,7 @@ func (c *command) sections() (all []section) {
 	}
 	for _, child := range c.children {
 		if !child.hidden {
-			title := child.group
-			if title == "" {
-				title = "Commands"
-			}
-			add(title, row{child.name, child.help, child.below()})
+			add(cmp.Or(child.group, "Commands"), row{child.name, child.help, child.below()})
 		}
 	}
 	flags, acts := "Flags", c.acting()
@@ -138,11 +129,7 @@ func (c *command) sections() (all []section) {
 	}
 	for _, p := range acts.pick(false) {
 		if !p.hidden {
-			title := p.group
-			if title == "" {
-				title = flags
-			}
-			add(title, row{left: p.dashes(), right: p.text()})
+			add(cmp.Or(p.group, flags), row{left: p.dashes(), right: p.text()})
 		}
 	}
 	add(flags, row{left: helpFlag, right: "Show this help."})
@@ -151,12 +138,7 @@ func (c *command) sections() (all []section) {
 
 // below names the commands of a command.
 func (c *command) below() string {
-	var names []string
-	for _, child := range c.children {
-		if !child.hidden {
-			names = append(names, child.name)
-		}
-	}
+	names := c.names()
 	if len(names) == 0 {
 		return ""
 	}
@@ -267,9 +249,7 @@ func (p *page) section(s section) {
 	p.line("%s:", strings.TrimSuffix(s.title, ":"))
 	for _, r := range s.rows {
 		lines := wrap(strings.Fields(r.right), p.width-column-6)
-		if r.under != "" {
-			lines = append(lines, wrap(strings.Fields(r.under), p.width-column-6)...)
-		}
+		lines = append(lines, wrap(strings.Fields(r.under), p.width-column-6)...)
 		left := r.left
 		if len(lines) == 0 {
 			lines = []string{""}
@@ -307,10 +287,8 @@ func wrap(words []string, width int) (lines []string) {
 // completeFlags says what the shell offers as values of flags. What is not said here completes to nothing, not to files.
 func (l *line) completeFlags(made *cobra.Command, acts *command) {
 	for _, p := range acts.pick(false) {
-		if offer := l.offer(acts, p); offer != nil {
-			if err := made.RegisterFlagCompletionFunc(p.name, offer); err != nil {
-				panic(err) // it was declared, once
-			}
+		if err := made.RegisterFlagCompletionFunc(p.name, l.offer(acts, p)); err != nil {
+			panic(err) // it was declared, once
 		}
 	}
 }
@@ -318,9 +296,6 @@ func (l *line) completeFlags(made *cobra.Command, acts *command) {
 // completeArgument says what the shell offers as arguments.
 func (l *line) completeArgument(acts *command) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
-		if acts == nil {
-			return cobra.NoFileCompletions(cmd, args, begun)
-		}
 		places := acts.pick(true)
 		at := len(args)
 		if last := len(places) - 1; last >= 0 && places[last].slice() {
@@ -329,17 +304,14 @@ func (l *line) completeArgument(acts *command) cobra.CompletionFunc {
 		if at >= len(places) {
 			return cobra.NoFileCompletions(cmd, args, begun)
 		}
-		if offer := l.offer(acts, places[at]); offer != nil {
-			return offer(cmd, args, begun)
-		}
-		return cobra.NoFileCompletions(cmd, args, begun)
+		return l.offer(acts, places[at])(cmd, args, begun)
 	}
 }
 
 // lower are the letters of a word that stands for itself in a metavar.
 const lower = "abcdefghijklmnopqrstuvwxyz"
 
-// offer is what completes a parameter; nil if nothing does.
+// offer is what completes a parameter.
 func (l *line) offer(of *command, p *param) cobra.CompletionFunc {
 	ending, isFile := strings.CutPrefix(p.complete, ".")
 	places := strings.Split(p.metavar, "|")
@@ -352,12 +324,7 @@ func (l *line) offer(of *command, p *param) cobra.CompletionFunc {
 			if l.Offer == nil || of.environment(cmd.Flags()) != nil {
 				return cobra.NoFileCompletions(cmd, nil, begun)
 			}
-			var fitting []string
-			for _, one := range l.Offer(p.complete, of.target) {
-				if strings.HasPrefix(one, begun) {
-					fitting = append(fitting, one)
-				}
-			}
+			fitting := slices.DeleteFunc(l.Offer(p.complete, of.target), func(one string) bool { return !strings.HasPrefix(one, begun) })
 			return fitting, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 		}
 	case p.enum != nil:
@@ -366,8 +333,6 @@ func (l *line) offer(of *command, p *param) cobra.CompletionFunc {
 		return cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	case p.kind != "", places[0] == "FILE", places[0] == "DIR":
 		return cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
-	case len(words) > 0: // text|json, now|start|INDEX
-		return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 	}
-	return nil
+	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp) // of text|json or now|start|INDEX; else none
 }
