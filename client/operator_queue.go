@@ -160,6 +160,20 @@ type WorkerList struct {
 	Workers []KnownWorker `json:"workers"`
 }
 
+// WorkersPage returns up to 50 of [Operator.Workers]; a node of an older version returns all. The first cursor is "", and so is the last next.
+func (o *Operator) WorkersPage(ctx context.Context, cursor string) (workers []KnownWorker, next string, err error) {
+	var page struct {
+		WorkerList
+		Next string `json:"next_cursor"`
+	}
+	query := url.Values{"limit": {"50"}}
+	if cursor != "" {
+		query.Set("cursor", cursor)
+	}
+	_, _, err = o.client.call(ctx, request{method: http.MethodGet, path: "/admin/workers", query: query, token: o.client.cluster.AdminToken}, &page)
+	return page.Workers, page.Next, err
+}
+
 // WorkerState is what an operator, or its own faults, made of a worker. Only an active one is granted work.
 type WorkerState string
 
@@ -238,16 +252,6 @@ func (o *Operator) PurgePart(ctx context.Context, preset, user string) (Purged, 
 func (o *Operator) Workers(ctx context.Context) ([]KnownWorker, error) {
 	out, err := get[WorkerList](ctx, o, "/admin/workers")
 	return out.Workers, err
-}
-
-// WorkersPage returns up to 50 of [Operator.Workers]; a node of an older version returns all. The first cursor is "", and so is the last next.
-func (o *Operator) WorkersPage(ctx context.Context, cursor string) (workers []KnownWorker, next string, err error) {
-	var page struct {
-		WorkerList
-		Next string `json:"next_cursor"`
-	}
-	err = o.list(ctx, "/admin/workers", url.Values{"limit": {"50"}}, cursor, &page)
-	return page.Workers, page.Next, err
 }
 
 // SetWorker puts a worker into a state; why is for people, and may be empty.
