@@ -4,6 +4,9 @@ package store
 
 import "os"
 
+// StartWriteback does nothing here.
+func StartWriteback(*os.File, int64, int64) {}
+
 // writeBehind leaves it to the system when it writes.
 func writeBehind(*os.File, int64, int64) {}
 

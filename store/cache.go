@@ -39,8 +39,8 @@ func (c *Cache[V]) Get(r Reader, k Key) (V, bool) {
 			return known.(*cached[V]).value, true
 		}
 	}
-	raw, ok := r.get(&c.table.records, k)
-	if !ok {
+	raw := r.get(c.table.space, k)
+	if raw == nil {
 		var none V
 		return none, false
 	}

@@ -9,21 +9,25 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unsafe"
 
 	"github.com/fxamacker/cbor/v2"
 )
 
 // The CBOR library defines the format. This file is a fast path for the types that rows and commands are made of: structs with
 // numbered fields, integers, strings, slices, maps with string keys, and pointers. It gives the library's bytes and values. It
-// leaves every other type, every input that it does not expect, and so every error to the library.
+// leaves every other type, every input that it does not expect, and so every error to the library. Fields are reached by
+// their offsets, since reflect.Value.Field costs more than encoding them.
 
 // Encode returns v in the core deterministic encoding of CBOR (RFC 8949, section 4.2.1).
-func Encode(v any) ([]byte, error) {
+func Encode(v any) ([]byte, error) { return anyLayout.encode(unsafe.Pointer(&v)) }
+
+func (l *layout) encode(p unsafe.Pointer) ([]byte, error) {
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
-	b, ok := appendValue((*buf)[:0], reflect.ValueOf(v))
+	b, ok := l.append((*buf)[:0], p)
 	if !ok {
-		return encoding.Marshal(v)
+		return encoding.Marshal(l.at(p).Interface())
 	}
 	if cap(b) <= maxBuffer {
 		*buf = b
@@ -35,7 +39,7 @@ func Encode(v any) ([]byte, error) {
 func Decode(mode cbor.DecMode, raw []byte, into any) error {
 	if p := reflect.ValueOf(into); p.Kind() == reflect.Pointer && !p.IsNil() {
 		// The library merges into a value that is not zero.
-		if v := p.Elem(); v.IsZero() && layoutOf(v.Type()).decode(raw, v) {
+		if v := p.Elem(); v.IsZero() && layoutOf(v.Type()).decode(raw, p.UnsafePointer()) {
 			return nil
 		}
 	}
@@ -51,12 +55,15 @@ const (
 const (
 	maxBuffer   = 256 << 10 // bytes of a buffer that is used again
 	maxDepth    = 12        // of a type; it ends recursive types, and is below the library's default limit
+	maxShared   = 512       // bytes of an input whose strings share one copy of it: each keeps all of that alive
 	maxElements = 1 << 17   // of an array or map: the library's default limit
 )
 
 var (
 	buffers = sync.Pool{New: func() any { return new([]byte) }}
 	layouts sync.Map // reflect.Type → *layout
+
+	anyLayout, textLayout = layoutOf(reflect.TypeFor[any]()), layoutOf(reflect.TypeFor[string]())
 )
 
 // layout is how values of one type are encoded.
@@ -65,12 +72,57 @@ type layout struct {
 	bytes  bool         // a slice or array of bytes
 	elem   *layout
 	fields []field // by ascending key
+	size   uintptr
+	typ    reflect.Type
+}
+
+// at is the value that p points to.
+func (l *layout) at(p unsafe.Pointer) reflect.Value { return reflect.NewAt(l.typ, p).Elem() }
+
+// sliceAt returns a slice of any type as one of bytes. Only its length and its address may be used.
+func sliceAt(p unsafe.Pointer) []byte { return *(*[]byte)(p) }
+
+func (l *layout) element(slice unsafe.Pointer, i int) unsafe.Pointer {
+	return unsafe.Add(unsafe.Pointer(unsafe.SliceData(sliceAt(slice))), uintptr(i)*l.elem.size)
+}
+
+// load returns an integer of any size, with its sign extended if it has one.
+func (l *layout) load(p unsafe.Pointer) (n uint64) {
+	switch l.size {
+	case 8:
+		return *(*uint64)(p)
+	case 4:
+		n = uint64(*(*uint32)(p))
+	case 2:
+		n = uint64(*(*uint16)(p))
+	default:
+		n = uint64(*(*uint8)(p))
+	}
+	if shift := 64 - 8*l.size; l.kind == reflect.Int {
+		return uint64(int64(n<<shift) >> shift)
+	}
+	return n
+}
+
+// store sets an integer of any size, and reports whether n fits.
+func (l *layout) store(p unsafe.Pointer, n uint64) bool {
+	switch l.size {
+	case 8:
+		*(*uint64)(p) = n
+	case 4:
+		*(*uint32)(p) = uint32(n)
+	case 2:
+		*(*uint16)(p) = uint16(n)
+	default:
+		*(*uint8)(p) = uint8(n)
+	}
+	return l.size == 8 || l.load(p) == n
 }
 
 type field struct {
 	*layout
 	key                 uint64
-	index               int
+	offset              uintptr
 	omitEmpty, omitZero bool
 }
 
@@ -83,6 +135,12 @@ func layoutOf(t reflect.Type) *layout {
 }
 
 func newLayout(t reflect.Type, depth int) *layout {
+	l := shapeOf(t, depth)
+	l.typ, l.size = t, t.Size()
+	return l
+}
+
+func shapeOf(t reflect.Type, depth int) *layout {
 	switch reflect.New(t).Interface().(type) {
 	case cbor.Marshaler, cbor.Unmarshaler, interface{ IsZero() bool },
 		interface{ MarshalBinary() ([]byte, error) }, interface{ UnmarshalBinary([]byte) error }:
@@ -90,7 +148,7 @@ func newLayout(t reflect.Type, depth int) *layout {
 	}
 	switch k := t.Kind(); {
 	case depth > maxDepth:
-	case k == reflect.Bool, k == reflect.String, k == reflect.Interface:
+	case k == reflect.Bool, k == reflect.String, t == reflect.TypeFor[any]():
 		return &layout{kind: k}
 	case k >= reflect.Int && k <= reflect.Int64:
 		return &layout{kind: reflect.Int}
@@ -116,7 +174,7 @@ func structLayout(t reflect.Type, depth int) *layout {
 		sf := t.Field(i)
 		number, options, _ := strings.Cut(sf.Tag.Get("cbor"), ",")
 		key, err := strconv.ParseUint(number, 10, 31)
-		f := field{key: key, index: i, omitEmpty: options == "keyasint,omitempty", omitZero: options == "keyasint,omitzero"}
+		f := field{key: key, offset: sf.Offset, omitEmpty: options == "keyasint,omitempty", omitZero: options == "keyasint,omitzero"}
 		if err != nil || taken[key] || !sf.IsExported() || sf.Anonymous || options != "keyasint" && !f.omitEmpty && !f.omitZero {
 			return &layout{}
 		}
@@ -130,11 +188,13 @@ func structLayout(t reflect.Type, depth int) *layout {
 	return l
 }
 
-func appendValue(b []byte, v reflect.Value) (_ []byte, ok bool) {
-	if !v.IsValid() {
+func appendValue(b []byte, v any) (_ []byte, ok bool) {
+	if v == nil {
 		return append(b, cborNull), true
 	}
-	return layoutOf(v.Type()).append(b, v)
+	addressable := reflect.New(reflect.TypeOf(v))
+	addressable.Elem().Set(reflect.ValueOf(v))
+	return layoutOf(reflect.TypeOf(v)).append(b, addressable.UnsafePointer())
 }
 
 func appendHead(b []byte, major byte, n uint64) []byte {
@@ -155,61 +215,54 @@ func appendText(b []byte, s string) []byte {
 	return append(appendHead(b, cborText, uint64(len(s))), s...)
 }
 
-// append encodes v; ok is false if v holds something that is left to the library.
-func (l *layout) append(b []byte, v reflect.Value) (_ []byte, ok bool) {
+// append encodes what p points to; ok is false if that holds something that is left to the library.
+func (l *layout) append(b []byte, p unsafe.Pointer) (_ []byte, ok bool) {
 	switch l.kind {
 	case reflect.Invalid:
 		return b, false
 	case reflect.Bool:
-		if v.Bool() {
-			return append(b, cborTrue), true
+		return append(b, cborFalse+byte(l.load(p))), true
+	case reflect.Int, reflect.Uint:
+		n := l.load(p)
+		if l.kind == reflect.Int && int64(n) < 0 {
+			return appendHead(b, cborNegative, ^n), true
 		}
-		return append(b, cborFalse), true
-	case reflect.Int:
-		n := v.Int()
-		if n < 0 {
-			return appendHead(b, cborNegative, uint64(^n)), true
-		}
-		return appendHead(b, cborUint, uint64(n)), true
-	case reflect.Uint:
-		return appendHead(b, cborUint, v.Uint()), true
+		return appendHead(b, cborUint, n), true
 	case reflect.String:
-		return appendText(b, v.String()), true
+		return appendText(b, *(*string)(p)), true
 	case reflect.Struct:
-		return l.appendStruct(b, v)
+		return l.appendStruct(b, p)
 	case reflect.Array:
-		b = appendHead(b, cborBytes, uint64(v.Len()))
-		for i := range v.Len() {
-			b = append(b, byte(v.Index(i).Uint()))
-		}
-		return b, true
+		return append(appendHead(b, cborBytes, uint64(l.size)), unsafe.Slice((*byte)(p), l.size)...), true
+	case reflect.Interface:
+		return appendValue(b, *(*any)(p))
 	}
-	switch {
-	case v.IsNil():
+	switch to := *(*unsafe.Pointer)(p); { // a pointer, a map and a slice begin with one
+	case to == nil:
 		return append(b, cborNull), true
-	case l.kind == reflect.Interface:
-		return appendValue(b, v.Elem())
 	case l.kind == reflect.Pointer:
-		return l.elem.append(b, v.Elem())
+		return l.elem.append(b, to)
 	case l.kind == reflect.Map:
-		return l.appendMap(b, v)
-	case l.bytes:
-		return append(appendHead(b, cborBytes, uint64(v.Len())), v.Bytes()...), true
+		return l.appendMap(b, l.at(p))
 	}
-	b, ok = appendHead(b, cborArray, uint64(v.Len())), true
-	for i := 0; ok && i < v.Len(); i++ {
-		b, ok = l.elem.append(b, v.Index(i))
+	n := len(sliceAt(p))
+	if l.bytes {
+		return append(appendHead(b, cborBytes, uint64(n)), *(*[]byte)(p)...), true
+	}
+	b, ok = appendHead(b, cborArray, uint64(n)), true
+	for i := 0; ok && i < n; i++ {
+		b, ok = l.elem.append(b, l.element(p, i))
 	}
 	return b, ok
 }
 
-func (l *layout) appendStruct(b []byte, v reflect.Value) (_ []byte, ok bool) {
+func (l *layout) appendStruct(b []byte, p unsafe.Pointer) (_ []byte, ok bool) {
 	start, n := len(b), uint64(0)
 	b = append(b, 0) // the head, once the fields are counted
 	for i := range l.fields {
 		f := &l.fields[i]
-		fv := v.Field(f.index)
-		if f.omitEmpty && f.empty(fv) || f.omitZero && fv.IsZero() {
+		fv := unsafe.Add(p, f.offset)
+		if f.omitEmpty && f.empty(fv) || f.omitZero && f.at(fv).IsZero() {
 			continue
 		}
 		if b, ok = f.append(appendHead(b, cborUint, f.key), fv); !ok {
@@ -226,22 +279,30 @@ func (l *layout) appendStruct(b []byte, v reflect.Value) (_ []byte, ok bool) {
 	return b, true
 }
 
-// empty reports whether omitempty leaves v out.
-func (l *layout) empty(v reflect.Value) bool {
+// empty reports whether omitempty leaves the value out.
+func (l *layout) empty(p unsafe.Pointer) bool {
 	switch l.kind {
 	case reflect.Invalid:
 		return false // append refuses it
-	case reflect.String, reflect.Slice, reflect.Array, reflect.Map:
-		return v.Len() == 0
+	case reflect.String:
+		return *(*string)(p) == ""
+	case reflect.Slice:
+		return len(sliceAt(p)) == 0
+	case reflect.Array:
+		return l.size == 0
+	case reflect.Interface:
+		return *(*any)(p) == nil
+	case reflect.Pointer, reflect.Map:
+		return *(*unsafe.Pointer)(p) == nil || l.kind == reflect.Map && l.at(p).Len() == 0
 	case reflect.Struct:
 		for _, f := range l.fields {
-			if !f.omitEmpty || !f.empty(v.Field(f.index)) {
+			if !f.omitEmpty || !f.empty(unsafe.Add(p, f.offset)) {
 				return false
 			}
 		}
 		return true
 	}
-	return v.IsZero()
+	return l.load(p) == 0
 }
 
 func (l *layout) appendMap(b []byte, v reflect.Value) (_ []byte, ok bool) {
@@ -254,7 +315,7 @@ func (l *layout) appendMap(b []byte, v reflect.Value) (_ []byte, ok bool) {
 	for it := v.MapRange(); it.Next(); {
 		key.SetIterKey(it)
 		val.SetIterValue(it)
-		if b, ok = l.elem.append(appendText(b, key.String()), val); !ok || n == 1 {
+		if b, ok = l.elem.append(appendText(b, key.String()), unsafe.Pointer(val.UnsafeAddr())); !ok || n == 1 {
 			return b, ok
 		}
 		pairs, b = append(pairs, string(b[start:])), b[:start]
@@ -266,20 +327,21 @@ func (l *layout) appendMap(b []byte, v reflect.Value) (_ []byte, ok bool) {
 	return b, true
 }
 
-// decode fills the zero value v. If it reports false, v is zero again and the library must decide.
-func (l *layout) decode(raw []byte, v reflect.Value) bool {
+// decode fills the zero value at p. If it reports false, that is zero again and the library must decide.
+func (l *layout) decode(raw []byte, p unsafe.Pointer) bool {
 	d := decoder{raw: raw}
-	if d.value(l, v) && d.at == len(raw) {
+	if d.value(l, p) && d.at == len(raw) {
 		return true
 	}
-	v.SetZero()
+	l.at(p).SetZero()
 	return false
 }
 
 // decoder reads what layout.append writes. Its methods report false for anything else.
 type decoder struct {
-	raw []byte
-	at  int
+	raw    []byte
+	at     int
+	shared string // raw, once a string was cut from it
 }
 
 func (d *decoder) head() (major byte, n uint64, ok bool) {
@@ -296,6 +358,9 @@ func (d *decoder) head() (major byte, n uint64, ok bool) {
 	if !ok || n > 27 || major > cborMap {
 		return 0, 0, false
 	}
+	if n == 27 {
+		return major, binary.BigEndian.Uint64(b), true
+	}
 	n = 0
 	for _, c := range b {
 		n = n<<8 | uint64(c)
@@ -311,7 +376,18 @@ func (d *decoder) take(n uint64) ([]byte, bool) {
 	return d.raw[d.at-int(n) : d.at], true
 }
 
-func (d *decoder) value(l *layout, v reflect.Value) bool {
+func (d *decoder) text(n uint64) (string, bool) {
+	b, ok := d.take(n)
+	if len(b) == 0 || len(d.raw) > maxShared {
+		return string(b), ok
+	}
+	if d.shared == "" {
+		d.shared = string(d.raw)
+	}
+	return d.shared[d.at-len(b) : d.at], true
+}
+
+func (d *decoder) value(l *layout, p unsafe.Pointer) bool {
 	start := d.at
 	major, n, ok := d.head()
 	if !ok {
@@ -322,51 +398,48 @@ func (d *decoder) value(l *layout, v reflect.Value) bool {
 		if major == cborNegative {
 			n = ^n
 		}
-		v.SetInt(int64(n))
-		return v.Int() == int64(n)
+		return l.store(p, n)
 	case l.kind == reflect.String && major == cborText:
-		b, ok := d.take(n)
-		v.SetString(string(b))
+		*(*string)(p), ok = d.text(n)
 		return ok
 	case l.kind == reflect.Uint && major == cborUint:
-		v.SetUint(n)
-		return v.Uint() == n
+		return l.store(p, n)
 	case l.kind == reflect.Struct && major == cborMap:
-		return d.fields(l.fields, v, n)
+		return d.fields(l.fields, p, n)
 	case l.kind == reflect.Bool:
-		v.SetBool(first == cborTrue)
+		*(*bool)(p) = first == cborTrue
 		return first == cborTrue || first == cborFalse
 	case first == cborNull:
 		return l.kind == reflect.Pointer || l.kind == reflect.Slice || l.kind == reflect.Map
 	case l.kind == reflect.Pointer:
 		d.at = start
-		v.Set(reflect.New(v.Type().Elem()))
-		return d.value(l.elem, v.Elem())
+		*(*unsafe.Pointer)(p) = reflect.New(l.elem.typ).UnsafePointer()
+		return d.value(l.elem, *(*unsafe.Pointer)(p))
 	case l.bytes:
 		b, ok := d.take(n)
 		if l.kind == reflect.Slice {
-			v.SetBytes(bytes.Clone(b))
+			*(*[]byte)(p) = bytes.Clone(b)
 		} else {
-			copy(v.Bytes(), b)
+			copy(unsafe.Slice((*byte)(p), l.size), b)
 		}
-		return ok && major == cborBytes && len(b) == v.Len()
+		return ok && major == cborBytes && (l.kind == reflect.Slice || len(b) == int(l.size))
 	case n > uint64(min(len(d.raw)-d.at, maxElements)): // before anything of that size is allocated
 	case l.kind == reflect.Slice && major == cborArray:
-		return d.elements(l.elem, v, int(n))
+		return d.elements(l, p, int(n))
 	case l.kind == reflect.Map && major == cborMap:
-		return d.pairs(l.elem, v, int(n))
+		return d.pairs(l.elem, l.at(p), int(n))
 	}
 	return false
 }
 
 // fields takes known keys in ascending order, and so none twice.
-func (d *decoder) fields(fields []field, v reflect.Value, n uint64) bool {
+func (d *decoder) fields(fields []field, p unsafe.Pointer, n uint64) bool {
 	for range n {
 		major, key, ok := d.head()
 		for len(fields) > 0 && fields[0].key != key {
 			fields = fields[1:]
 		}
-		if !ok || major != cborUint || len(fields) == 0 || !d.value(fields[0].layout, v.Field(fields[0].index)) {
+		if !ok || major != cborUint || len(fields) == 0 || !d.value(fields[0].layout, unsafe.Add(p, fields[0].offset)) {
 			return false
 		}
 		fields = fields[1:]
@@ -374,12 +447,13 @@ func (d *decoder) fields(fields []field, v reflect.Value, n uint64) bool {
 	return true
 }
 
-func (d *decoder) elements(elem *layout, v reflect.Value, n int) bool {
+func (d *decoder) elements(l *layout, p unsafe.Pointer, n int) bool {
+	v := l.at(p)
 	v.Grow(max(n, 1)) // empty is not nil
 	v.SetLen(n)
 	v.SetCap(n) // two appends to copies of it must not share memory
 	for i := range n {
-		if !d.value(elem, v.Index(i)) {
+		if !d.value(l.elem, l.element(p, i)) {
 			return false
 		}
 	}
@@ -391,7 +465,7 @@ func (d *decoder) pairs(elem *layout, v reflect.Value, n int) bool {
 	key, val := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	for range n {
 		val.SetZero()
-		if !d.value(&layout{kind: reflect.String}, key) || !d.value(elem, val) {
+		if !d.value(textLayout, unsafe.Pointer(key.UnsafeAddr())) || !d.value(elem, unsafe.Pointer(val.UnsafeAddr())) {
 			return false
 		}
 		v.SetMapIndex(key, val)

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/fxamacker/cbor/v2"
 	"pgregory.net/rapid"
@@ -29,6 +30,8 @@ type motley struct {
 	Lists  map[Key][]string  `cbor:"25,keyasint,omitempty"`
 	Empty  sparse            `cbor:"26,keyasint,omitempty"`
 	Zero   sparse            `cbor:"27,keyasint,omitzero"`
+	Word   int32             `cbor:"29,keyasint,omitempty"`
+	Flag   bool              `cbor:"30,keyasint,omitempty"`
 	Number *int              `cbor:"28,keyasint,omitempty"`
 }
 
@@ -51,11 +54,11 @@ func TestCodec_IsTheLibrarys(t *testing.T) {
 		v := rapid.Make[motley]().Draw(t, "value")
 		want, err := encoding.Marshal(v)
 		must(t, err)
-		raw, fast := appendValue(nil, reflect.ValueOf(v))
+		raw, fast := appendValue(nil, v)
 		if !fast || !bytes.Equal(raw, want) {
 			t.Fatalf("encoded %x (%v), the library %x", raw, fast, want)
 		}
-		if !layoutOf(reflect.TypeOf(v)).decode(raw, reflect.ValueOf(new(motley)).Elem()) {
+		if !layoutOf(reflect.TypeOf(v)).decode(raw, unsafe.Pointer(new(motley))) {
 			t.Fatalf("%x was left to the library", raw)
 		}
 		decodesAlike(t, raw)

@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"strings"
 )
@@ -19,19 +20,19 @@ import (
 type Digest [32]byte
 
 // put takes a row's old value (nil: none) out of the sum and its new one (nil: none) in.
-func (d *Digest) put(key string, old, val []byte) {
+func (d *Digest) put(prefix string, k Key, old, val []byte) {
 	if old != nil {
-		d.Remove(rowDigest(key, old))
+		d.Remove(rowDigest(prefix, k, old))
 	}
 	if val != nil {
-		d.Add(rowDigest(key, val))
+		d.Add(rowDigest(prefix, k, val))
 	}
 }
 
-func rowDigest(key string, val []byte) Digest {
+func rowDigest(prefix string, k Key, val []byte) Digest {
 	b := make([]byte, 0, 512)
-	b = binary.AppendUvarint(b, uint64(len(key)))
-	b = append(append(b, key...), val...)
+	b = binary.AppendUvarint(b, uint64(len(prefix)+len(k)))
+	b = append(append(append(b, prefix...), k...), val...)
 	return sha256.Sum256(b)
 }
 
@@ -52,15 +53,7 @@ func (d *Digest) each(o Digest, op func(x, y, carry uint64) (uint64, uint64)) {
 
 // Apart keeps the table out of every Digest: one that holds a digest itself.
 // Call it before the first Open.
-func (t *Table[V]) Apart() {
-	t.apart = true
-	declared.Lock()
-	defer declared.Unlock()
-	if declared.apart == nil {
-		declared.apart = map[string]bool{}
-	}
-	declared.apart[t.name] = true
-}
+func (t *Table[V]) Apart() { t.apart = true }
 
 // TakeDigest gives by how much the transaction has changed the digest of the
 // state since it began, or since the last call.
@@ -76,29 +69,40 @@ func (tx *Tx) TakeDigest() Digest {
 // called for each row with its bytes, and may take its time or, with an error,
 // end the walk; nil hurries. It panics with a *Corrupt like any walk.
 func Sum(r Reader, pace func(bytes int) error) (d Digest, rowsRead int, err error) {
-	apart := apartTables()
-	for key, val := range rows(r, "", afterAll, false) {
-		name := key[:max(strings.IndexByte(key, 0), 0)]
-		if name == "" || strings.Contains(name, "/") || apart[name] {
-			continue // the store's own, an index, a table apart
+	add := func(s *space, k Key, val []byte) error {
+		if val == nil || s.name == "" || strings.Contains(s.name, "/") || s.apart {
+			return nil // a tombstone, the store's own, an index, a table apart
 		}
-		d.put(key, nil, val)
-		rowsRead++
-		if pace != nil {
-			if err := pace(len(key) + len(val)); err != nil {
+		d.put(s.prefix, k, nil, val)
+		if rowsRead++; pace == nil {
+			return nil
+		}
+		return pace(len(s.prefix) + len(k) + len(val))
+	}
+	// A sum has no order, so the layers need no merging.
+	l, spaces, s := r.read(nil), declaredSpaces(), &space{id: math.MaxInt}
+	for full, val := range l.base.all {
+		name, k, _ := strings.Cut(borrowed(full), "\x00")
+		if name != s.name {
+			s = &space{id: math.MaxInt, name: name, prefix: name + "\x00"} // another version's tables count, too
+			if i, ok := findSpace(spaces, name); ok {
+				s = spaces[i]
+			}
+		}
+		if !l.live.tree(s).has(Key(k)) && !l.frozen.tree(s).has(Key(k)) {
+			if err := add(s, Key(k), val); err != nil {
 				return d, rowsRead, err
 			}
 		}
 	}
-	return d, rowsRead, nil
-}
-
-func apartTables() map[string]bool {
-	declared.Lock()
-	defer declared.Unlock()
-	out := make(map[string]bool, len(declared.apart))
-	for name := range declared.apart {
-		out[name] = true
+	err = l.frozen.each(func(s *space, k Key, val []byte) error {
+		if l.live.tree(s).has(k) {
+			return nil
+		}
+		return add(s, k, val)
+	})
+	if err == nil {
+		err = l.live.each(add)
 	}
-	return out
+	return d, rowsRead, err
 }

@@ -75,17 +75,17 @@ func TestDigest(t *testing.T) {
 // TestDigest_order: a digest tells a row that moved, a value that went to another key.
 func TestDigest_order(t *testing.T) {
 	var one, two, back Digest
-	one.put("a\x00k", nil, []byte("v"))
-	one.put("a\x00l", nil, []byte("w"))
-	two.put("a\x00k", nil, []byte("w"))
-	two.put("a\x00l", nil, []byte("v"))
+	one.put("a\x00", "k", nil, []byte("v"))
+	one.put("a\x00", "l", nil, []byte("w"))
+	two.put("a\x00", "k", nil, []byte("w"))
+	two.put("a\x00", "l", nil, []byte("v"))
 	if one == two {
 		t.Error("two values that changed places are not seen")
 	}
 	back = one
-	back.put("a\x00k", []byte("v"), []byte("x"))
-	back.put("a\x00k", []byte("x"), nil)
-	back.put("a\x00l", []byte("w"), nil)
+	back.put("a\x00", "k", []byte("v"), []byte("x"))
+	back.put("a\x00", "k", []byte("x"), nil)
+	back.put("a\x00", "l", []byte("w"), nil)
 	if back != (Digest{}) {
 		t.Errorf("nothing is left and the digest is %x", back)
 	}

@@ -21,7 +21,7 @@
 // # How it works
 //
 // The durable record of a change is the Raft log, so an Update need not touch
-// the disk. Its rows go into a copy-on-write ordered map, the overlay, that lies
+// the disk. Its rows go into copy-on-write ordered maps, the overlay, that lie
 // over a bbolt read transaction. Publishing it is an assignment of a pointer,
 // and a View is three pointers. Every so often (Options) the flusher freezes
 // the overlay, puts a new one on top, writes the frozen one in a single synced
@@ -95,6 +95,9 @@
 // … one bbolt bucket per table? A bucket of buckets costs a page per table at
 // least, and the snapshot, the merge and the verifier would walk two levels. A
 // prefix does the same.
+//
+// … one ordered map for the whole overlay? A write during a walk must copy what the
+// walk sees. With a map for each table and index, that is seldom the one written.
 //
 // … one bbolt read transaction per View? It takes two locks that commits take
 // as well, and bbolt cannot enlarge its map while one is open. The shared one

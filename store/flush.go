@@ -95,7 +95,7 @@ func (s *Store) growth() int64 {
 	if s.now.live == nil { // closed
 		return 0
 	}
-	scattered := int64(s.now.live.rows.Len()) * int64(os.Getpagesize())
+	scattered := int64(s.now.live.rows) * int64(os.Getpagesize())
 	return max(0, min(scattered, st.FileBytes)+2*int64(s.now.live.bytes)-st.FreeBytes)
 }
 
@@ -134,7 +134,7 @@ func (s *Store) flush() error {
 	s.mustSpeak()
 	s.settle(b, frozen, took)
 	if took > slowFlush {
-		s.options.Logger.Warn("slow flush", "took", took, "rows", frozen.rows.Len(), "bytes", frozen.bytes)
+		s.options.Logger.Warn("slow flush", "took", took, "rows", frozen.rows, "bytes", frozen.bytes)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (s *Store) freeze() (*overlay, *file) {
 	if s.err != nil {
 		return nil, nil
 	}
-	if s.now.live.rows.Len() == 0 { // all that came has gone again
+	if s.now.live.rows == 0 { // all that came has gone again
 		s.durable = s.applied
 		s.settled.Broadcast()
 		return nil, nil
@@ -166,9 +166,9 @@ func (s *Store) thaw() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := s.now.frozen.copy()
-	s.now.live.rows.Scan(func(key string, val []byte) bool {
-		all.set(key, val)
-		return true
+	_ = s.now.live.each(func(in *space, k Key, val []byte) error {
+		all.set(in, k, val)
+		return nil
 	})
 	s.now.live, s.now.frozen = all, nil
 }
@@ -190,19 +190,18 @@ func commit(db *bolt.DB, o *overlay, writing func(bytes int) (done func())) (err
 	defer tx.Rollback() // does nothing after Commit
 	b := tx.Bucket(rowsBucket)
 	b.FillPercent = flushFill
-	var values []byte // bbolt keeps them until the commit
-	o.rows.Scan(func(key string, val []byte) bool {
-		k := lent(key)
+	var k, values []byte // bbolt copies keys, and keeps values until the commit
+	err = o.each(func(s *space, key Key, val []byte) error {
+		k = append(append(k[:0], s.prefix...), key...)
 		if val == nil {
-			err = b.Delete(k)
-		} else {
-			if cap(values) < sealBytes+len(val) {
-				values = make([]byte, 0, max(sealBytes+len(val), 16<<10))
-			}
-			v := appendSealed(values, k, val)
-			values, err = v[len(v):], b.Put(k, v)
+			return b.Delete(k)
 		}
-		return err == nil
+		if cap(values) < sealBytes+len(val) {
+			values = make([]byte, 0, max(sealBytes+len(val), 16<<10))
+		}
+		v := appendSealed(values, k, val)
+		values = v[len(v):]
+		return b.Put(k, v)
 	})
 	if err == nil {
 		defer writing(o.bytes)()
@@ -238,7 +237,7 @@ func (s *Store) settle(b *base, o *overlay, took time.Duration) {
 	s.durable = s.freezing
 	s.noteMissed(o)
 	s.flushed.count++
-	s.flushed.rows += uint64(o.rows.Len())
+	s.flushed.rows += uint64(o.rows)
 	s.flushed.bytes += uint64(o.bytes)
 	s.flushed.last = took
 	s.flushed.all += took

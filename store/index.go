@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sort"
 
 	bolt "go.etcd.io/bbolt"
 )
@@ -25,8 +26,7 @@ import (
 // name, or old rows stay where the old function put them.
 type Index[V any] struct {
 	table *Table[V]
-	name  string
-	space string
+	space *space
 	keys  func(k Key, v V) []Key
 }
 
@@ -37,10 +37,9 @@ func NewIndex[V any](t *Table[V], name string, keys func(k Key, v V) []Key) *Ind
 	if name == "" {
 		panic("store: an index of table " + t.name + " without a name")
 	}
-	x := &Index[V]{table: t, name: t.name + "/" + name, keys: keys}
-	x.space = register(t.name, name)
+	x := &Index[V]{table: t, space: register(t.name, name), keys: keys}
+	x.space.table, x.space.derive = t.space, func(k Key, raw []byte) []Key { return keys(k, t.decode(k, raw)) }
 	t.indexes = append(t.indexes, x)
-	declareIndex(indexDeclaration{name: x.name, table: t.space, derive: x.derive})
 	return x
 }
 
@@ -57,50 +56,43 @@ func (x *Index[V]) Scan(r Reader, prefix Key) iter.Seq2[Key, V] {
 // ScanAfter is Scan from the first position strictly after the given one, which
 // need not exist; "" means from the start.
 func (x *Index[V]) ScanAfter(r Reader, prefix, after Key) iter.Seq2[Key, V] {
-	lo, hi := rangeAfter(x.space, prefix, after)
-	return x.walk(r, lo, hi, false)
+	return x.walk(r, intervalOf(prefix, after, ""), false)
 }
 
 // Backward is Scan in descending order from the last position strictly before
 // the given one, which need not exist; "" means from the end.
 func (x *Index[V]) Backward(r Reader, prefix, before Key) iter.Seq2[Key, V] {
-	lo, hi := rangeBefore(x.space, prefix, before)
-	return x.walk(r, lo, hi, true)
+	return x.walk(r, intervalOf(prefix, "", before), true)
 }
 
 // Len counts the positions that begin with prefix, by walking them.
-func (x *Index[V]) Len(r Reader, prefix Key) int {
-	lo, hi := rangeAfter(x.space, prefix, "")
-	return count(r, lo, hi)
-}
+func (x *Index[V]) Len(r Reader, prefix Key) int { return x.space.Len(r, prefix) }
 
-func (x *Index[V]) walk(r Reader, lo, hi string, backward bool) iter.Seq2[Key, V] {
+func (x *Index[V]) walk(r Reader, in interval, backward bool) iter.Seq2[Key, V] {
 	return func(yield func(Key, V) bool) {
-		l, release := r.hold(x.table.space)
-		defer release()
-		for full, size := range l.scan(lo, hi, backward) {
-			k := x.primary(full, size)
-			raw, ok := l.find(x.table.space + string(k))
-			if !ok {
-				panic(&Corrupt{Table: x.name, Key: full, Err: errOrphan})
-			}
-			if !yield(k, x.table.decode(k, raw)) {
-				return
-			}
-		}
+		scanIndex(r, x.space, in, backward, func(k Key, raw []byte) bool { return yield(k, x.table.decode(k, raw)) })
 	}
 }
 
 var errOrphan = errors.New("an index position without its record")
 
-// primary cuts the primary key off a position. Its length is the row's value:
+// scanIndex yields the records at an index's positions. A position's value is the length of its primary key:
 // index keys have a shape that only the caller knows.
-func (x *Index[V]) primary(full string, size []byte) Key {
-	n, read := binary.Uvarint(size)
-	if read <= 0 || n > uint64(len(full)-len(x.space)) {
-		panic(&Corrupt{Table: x.name, Key: full, Err: fmt.Errorf("primary key of %x bytes", size)})
-	}
-	return Key(full[len(full)-int(n):])
+func scanIndex(r Reader, x *space, in interval, backward bool, yield func(Key, []byte) bool) {
+	table := hold(r, x.table)
+	defer table.release()
+	x.scan(r, in, backward, func(pos Key, size []byte) bool {
+		n, read := binary.Uvarint(size)
+		if read <= 0 || n > uint64(len(pos)) {
+			panic(&Corrupt{Table: x.name, Key: x.prefix + string(pos), Err: fmt.Errorf("primary key of %x bytes", size)})
+		}
+		k := pos[len(pos)-int(n):]
+		raw := table.find(k)
+		if raw == nil {
+			panic(&Corrupt{Table: x.name, Key: x.prefix + string(pos), Err: errOrphan})
+		}
+		return yield(k, raw)
+	})
 }
 
 // move takes a row from its old positions to its new ones; what it keeps is not
@@ -116,38 +108,24 @@ func (x *Index[V]) move(tx *Tx, k Key, old V, had bool, v V, has bool) {
 	tx.moved(x.space, k, from, to)
 }
 
-func (tx *Tx) moved(space string, k Key, from, to []Key) {
+func (tx *Tx) moved(x *space, k Key, from, to []Key) {
 	for _, p := range from {
 		if !slices.Contains(to, p) {
-			tx.set(position(space, p, k), nil)
+			tx.set(x, position(p, k), nil)
 		}
 	}
 	for _, p := range to {
 		if !slices.Contains(from, p) {
-			tx.set(position(space, p, k), primarySize(k))
+			tx.set(x, position(p, k), primarySize(k))
 		}
 	}
 }
 
-// position is the full key of a row's place in an index.
-func position(space string, indexKey, primary Key) string {
-	full := space + string(indexKey) + string(primary)
-	checkKey(Key(full[len(space):]))
-	return full
-}
-
-func (x *Index[V]) positions(k Key, v V) []string {
-	keys := x.keys(k, v)
-	full := make([]string, 0, len(keys))
-	for _, ik := range keys {
-		full = append(full, position(x.space, ik, k))
-	}
-	return full
-}
-
-// derive is positions for a stored record.
-func (x *Index[V]) derive(k Key, raw []byte) []string {
-	return x.positions(k, x.table.decode(k, raw))
+// position is a row's place in an index.
+func position(indexKey, primary Key) Key {
+	pos := indexKey + primary
+	checkKey(pos)
+	return pos
 }
 
 func primarySize(k Key) []byte { return binary.AppendUvarint(nil, uint64(len(k))) }
@@ -162,7 +140,7 @@ const builtSpace = "\x00index/"
 // it up to date until a later version may declare it again.
 func reindex(db *bolt.DB) (err error) {
 	defer recoverCorrupt(&err)
-	var missing []indexDeclaration
+	var missing []*space
 	var stale []string
 	err = db.View(func(tx *bolt.Tx) error {
 		missing, stale = auditIndexes(tx.Bucket(rowsBucket))
@@ -192,11 +170,11 @@ func reindex(db *bolt.DB) (err error) {
 
 // auditIndexes returns the declared indexes that the file lacks and the names of
 // those in the file that are not declared.
-func auditIndexes(b *bolt.Bucket) (missing []indexDeclaration, stale []string) {
+func auditIndexes(b *bolt.Bucket) (missing []*space, stale []string) {
 	built := map[string]bool{}
 	eachIn(b, builtSpace, func(k, _ []byte) { built[string(k[len(builtSpace):])] = true })
-	for _, d := range declaredIndexes() {
-		if !built[d.name] {
+	for _, d := range declaredSpaces() {
+		if d.table != nil && !built[d.name] {
 			missing = append(missing, d)
 		}
 		delete(built, d.name)
@@ -218,18 +196,20 @@ func dropIndex(b *bolt.Bucket, name string) error {
 	return nil
 }
 
-func buildIndex(b *bolt.Bucket, d indexDeclaration) error {
+func buildIndex(b *bolt.Bucket, d *space) error {
 	type row struct {
 		position string
 		primary  Key
 	}
 	var rows []row // a bucket must not change while a cursor walks it
-	eachIn(b, d.table, func(k, v []byte) {
-		primary := Key(k[len(d.table):])
+	eachIn(b, d.table.prefix, func(k, v []byte) {
+		primary := Key(k[len(d.table.prefix):])
 		for _, p := range d.derive(primary, unseal(k, v)) {
-			rows = append(rows, row{p, primary})
+			rows = append(rows, row{d.prefix + string(position(p, primary)), primary})
 		}
 	})
+	// bbolt splits a node only at the commit: out of order, each row would move half of those before it.
+	sort.Slice(rows, func(i, j int) bool { return rows[i].position < rows[j].position })
 	for _, r := range rows {
 		k := []byte(r.position)
 		if err := b.Put(k, seal(k, primarySize(r.primary))); err != nil {

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"errors"
 	"maps"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -14,13 +16,9 @@ func TestOverlay_WhatCameAndWentLeavesNothing(t *testing.T) {
 	for n := range uint64(1000) {
 		update(t, s, func(tx *Tx) { tasks.Put(tx, "k", task{Group: "x", Rank: n + 1}) })
 	}
-	rows := 0
-	for range s.now.live.rows.Keys() {
-		rows++
-	}
-	want := newOverlay()
-	s.now.live.rows.Scan(func(key string, val []byte) bool { want.set(key, val); return true })
-	if rows > 10 || s.now.live.bytes != want.bytes {
+	rows, want := s.now.live.rows, newOverlay()
+	must(t, s.now.live.each(func(in *space, k Key, val []byte) error { want.set(in, k, val); return nil }))
+	if rows > 10 || rows != want.rows || s.now.live.bytes != want.bytes {
 		t.Errorf("%d rows of %d bytes in the overlay; they take %d", rows, s.now.live.bytes, want.bytes)
 	}
 }
@@ -66,5 +64,65 @@ func TestFlush_NothingIsLeft(t *testing.T) {
 	flush(t, s)
 	if got := frozen(s); len(got) > 0 {
 		t.Error(got)
+	}
+}
+
+// What a walk has learnt of tombstones outlives its transaction, and must hide no row from later ones, or from views.
+func TestOverlay_SkipsHideNoRow(t *testing.T) {
+	s := open(t, t.TempDir(), manual)
+	chance, rows, skipped := rand.New(rand.NewPCG(3, 4)), map[Key]uint64{}, 0
+	const queues = maxSkips + 2
+	var under *overlay
+	var file *file
+	for round := range 1500 {
+		next, queue, aborted := maps.Clone(rows), Uint(chance.Uint64N(queues)), chance.IntN(8) == 0
+		err := s.Update(func(tx *Tx) error {
+			for range chance.IntN(6) {
+				for head := range counters.Scan(tx, queue) {
+					counters.Delete(tx, head)
+					delete(next, head)
+					break
+				}
+			}
+			for range chance.IntN(6) + 30*min(1, queues*3/(round+1)) {
+				k := queue.Uint(uint64(round) + chance.Uint64N(100))
+				if chance.IntN(10) == 0 {
+					k = queue.Uint(chance.Uint64N(uint64(round + 1))) // among the tombstones
+				}
+				counters.Put(tx, k, 1)
+				next[k] = 1
+			}
+			if aborted {
+				return errors.ErrUnsupported
+			}
+			return nil
+		})
+		if err == nil {
+			rows = next
+		}
+		switch round % 300 {
+		case 30, 180:
+			under, file = s.freeze()
+		case 90:
+			thaw(t, s, under, file)
+		case 240:
+			s.thaw() // the flush found no room
+		}
+		want := maps.Clone(rows)
+		maps.DeleteFunc(want, func(k Key, _ uint64) bool { return k[:8] != queue })
+		v := s.View()
+		if !maps.Equal(maps.Collect(counters.Scan(v, queue)), want) || !maps.Equal(maps.Collect(counters.Backward(v, queue, "")), want) {
+			t.Fatalf("round %d: queue %x has not the %d rows that were put", round, queue, len(want))
+		}
+		if _, n, _ := Sum(v, nil); n != len(rows) {
+			t.Fatalf("round %d: the digest is of %d rows, want %d", round, n, len(rows))
+		}
+		if v.live.tree(counters.space).skipFrom(queue) >= 0 {
+			skipped++
+		}
+		v.Close()
+	}
+	if skipped < 100 {
+		t.Errorf("only %d walks had something to skip", skipped)
 	}
 }

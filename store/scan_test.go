@@ -154,8 +154,8 @@ func TestScan_NestedAndBrokenLoopsReadTheirOwnMoment(t *testing.T) {
 		if outer != 3 {
 			t.Errorf("the outer walk met %d rows, want 3", outer)
 		}
-		if tx.walks != 0 {
-			t.Errorf("%d walks are counted as open", tx.walks)
+		if tx.live.tree(counters.space).walks != 0 {
+			t.Errorf("%d walks are counted as open", tx.live.tree(counters.space).walks)
 		}
 	})
 }

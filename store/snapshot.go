@@ -59,14 +59,7 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 // record is returned as a *Corrupt.
 func (sn *Snapshot) Write(w io.Writer, header []byte) error {
 	digest := sha256.New()
-	return sn.stream(w, header, func(out *bufio.Writer) error {
-		both := bufio.NewWriterSize(io.MultiWriter(out, digest), 32<<10)
-		if err := sn.body(both, header); err != nil {
-			return err
-		}
-		_, err := out.Write(digest.Sum(nil))
-		return err
-	})
+	return sn.stream(io.MultiWriter(w, digest), header, func() []byte { return digest.Sum(nil) })
 }
 
 // Measured is a snapshot of whose stream the length and the hash are known before it is written.
@@ -83,13 +76,9 @@ type Measured struct {
 func (sn *Snapshot) Measure(header []byte, pace func(bytes int) error) (*Measured, error) {
 	m := &Measured{of: sn, header: header}
 	digest := sha256.New()
-	err := sn.stream(measuring{digest, m, pace}, header, func(out *bufio.Writer) error {
-		if err := sn.body(out, header); err != nil {
-			return err
-		}
+	err := sn.stream(measuring{digest, m, pace}, header, func() []byte {
 		m.trailer = digest.Sum(nil)
-		_, err := out.Write(m.trailer)
-		return err
+		return m.trailer
 	})
 	if err != nil {
 		return nil, err
@@ -116,26 +105,19 @@ func (w measuring) Write(b []byte) (int, error) {
 
 // Write writes what was measured, without hashing it again: whoever reads holds it against SHA256.
 func (m *Measured) Write(w io.Writer) error {
-	return m.of.stream(w, m.header, func(out *bufio.Writer) error {
-		if err := m.of.body(out, m.header); err != nil {
-			return err
-		}
-		_, err := out.Write(m.trailer)
-		return err
-	})
+	return m.of.stream(w, m.header, func() []byte { return m.trailer })
 }
 
-// stream has fn write to w, through a buffer.
-func (sn *Snapshot) stream(w io.Writer, header []byte, fn func(*bufio.Writer) error) (err error) {
+// stream writes the body to w, and then what trailer returns.
+func (sn *Snapshot) stream(w io.Writer, header []byte, trailer func() []byte) (err error) {
 	defer recoverCorrupt(&err)
 	if len(header) > maxHeader {
 		return fmt.Errorf("store: a snapshot header of %d bytes, at most %d are allowed", len(header), maxHeader)
 	}
-	out := bufio.NewWriterSize(w, 64<<10)
-	if err := fn(out); err != nil {
-		return fmt.Errorf("store: write snapshot: %w", err)
+	if err = sn.body(bufio.NewWriterSize(w, 64<<10), header); err == nil {
+		_, err = w.Write(trailer())
 	}
-	if err := out.Flush(); err != nil {
+	if err != nil {
 		return fmt.Errorf("store: write snapshot: %w", err)
 	}
 	return nil
@@ -146,7 +128,7 @@ func (sn *Snapshot) body(w *bufio.Writer, header []byte) error {
 	w.Write(sealHeader(header)) // bufio keeps the first error for Flush
 	count := uint64(0)
 	var b [12]byte
-	for key, val := range sn.read().base.all { // the layers above it are empty
+	for key, val := range sn.read(nil).base.all { // the layers above it are empty
 		binary.BigEndian.PutUint32(b[:], uint32(len(key)))
 		binary.BigEndian.PutUint32(b[4:], uint32(len(val)))
 		w.Write(b[:8])

@@ -176,14 +176,14 @@ func (s *Store) Update(fn func(*Tx) error) error {
 	}
 	defer l.base.release()
 	defer s.buffer.reset()
-	l.live, l.seeker, l.skips = l.live.copy(), &l.base.seeker, &skips{}
+	l.live, l.writing = l.live.copy(), true
 	tx := &Tx{layers: l, buffer: s.buffer, watch: s.options.Watch}
 	defer func() { tx.done = true }()
 	if err := fn(tx); err != nil {
 		return err
 	}
 	if tx.wrote {
-		tx.store("")
+		tx.store(nil)
 		s.publish(tx.live)
 	}
 	return nil
@@ -193,7 +193,7 @@ func (s *Store) Update(fn func(*Tx) error) error {
 // it began, so only the top layer is the transaction's to say.
 func (s *Store) publish(live *overlay) {
 	s.mu.Lock()
-	first := s.now.live.rows.Len() == 0
+	first := s.now.live.rows == 0
 	s.now.live = live
 	s.applied++
 	s.mu.Unlock()
@@ -314,8 +314,6 @@ func (o Options) validate() (Options, error) {
 type Tx struct {
 	layers
 	buffer *buffer
-	walks  int    // open walks that look at layers.live itself
-	epoch  uint64 // raised each time layers.live moves away from them
 	wrote  bool
 
 	changed Digest // of the rows written, since TakeDigest
@@ -325,36 +323,21 @@ type Tx struct {
 
 func (tx *Tx) version() uint64 { return 0 }
 
-// hold leaves the current overlay to the walk. The next write moves the
-// transaction to a copy, which costs nothing until then, so that a loop may
-// write into the table that it walks.
-func (tx *Tx) hold(space string) (layers, func()) {
+func (tx *Tx) read(s *space) *layers {
 	tx.check()
-	tx.store(space)
-	tx.walks++
-	epoch := tx.epoch
-	return tx.layers, func() {
-		if tx.epoch == epoch {
-			tx.walks--
-		}
+	if s == nil || s.table == nil { // an index has no rows in the buffer
+		tx.store(s)
 	}
+	return &tx.layers
 }
 
 // set writes one row into the overlay; nil deletes it.
-func (tx *Tx) set(key string, val []byte) {
+func (tx *Tx) set(s *space, k Key, val []byte) {
 	tx.check()
-	if tx.walks > 0 {
-		tx.live = tx.live.copy()
-		tx.walks = 0
-		tx.epoch++
-	}
-	if val == nil && tx.live.has(key) && !tx.beneath(key) {
-		tx.live.remove(key)
+	if val == nil && tx.live.tree(s).has(k) && tx.of(s).beneath(k) == nil {
+		tx.live.remove(s, k)
 	} else {
-		tx.live.set(key, val)
-	}
-	if val != nil {
-		tx.skips.put(key)
+		tx.live.set(s, k, val)
 	}
 	tx.wrote = true
 }
@@ -387,18 +370,16 @@ func (v *View) Close() {
 	v.base.release()
 }
 
-func (v *View) read() *layers {
+func (v *View) read(*space) *layers {
 	if v.closed.Load() {
 		panic("store: View used after Close")
 	}
 	return &v.layers
 }
 
-func (v *View) get(t *records, k Key) ([]byte, bool) { return v.read().find(t.space + string(k)) }
+func (v *View) get(s *space, k Key) []byte { return v.read(s).of(s).find(k) }
 
-func (v *View) version() uint64 { return v.read().live.id }
-
-func (v *View) hold(string) (layers, func()) { return *v.read(), func() {} }
+func (v *View) version() uint64 { return v.read(nil).live.id }
 
 // Stats is a glance at a store.
 type Stats struct {

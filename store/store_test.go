@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -260,7 +261,7 @@ func TestTable_ReadsRecordsOfOtherVersions(t *testing.T) {
 		New  []string `cbor:"3,keyasint,omitempty"`
 	}
 	old := NewTable[v1]("versions")
-	young := &Table[v2]{records: old.records}
+	young := &Table[v2]{space: old.space, layout: layoutOf(reflect.TypeFor[v2]())}
 	s := open(t, t.TempDir(), manual)
 	update(t, s, func(tx *Tx) {
 		old.Put(tx, "a", v1{"ann", 7})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
@@ -151,7 +152,7 @@ func TestGet_PanicsOnABadRow(t *testing.T) {
 	put(t, s, "k", 1)
 	flush(t, s)
 	if err := s.file.db.Update(func(tx *bolt.Tx) error {
-		return tx.Bucket(rowsBucket).Put([]byte(counters.space+"k"), []byte("nonsense"))
+		return tx.Bucket(rowsBucket).Put([]byte(counters.prefix+"k"), []byte("nonsense"))
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +172,7 @@ func TestGet_PanicsOnABadRow(t *testing.T) {
 		t.Errorf("Write: %v", err)
 	}
 	text := NewTable[string]("text")
-	asNumber := &Table[int]{records: text.records}
+	asNumber := &Table[int]{space: text.space, layout: layoutOf(reflect.TypeFor[int]())}
 	update(t, s, func(tx *Tx) {
 		text.Put(tx, "k", "no number")
 		corrupt(t, func() { asNumber.Get(tx, "k") })

@@ -101,12 +101,7 @@ func takeVouched(dir string) (bool, error) {
 }
 
 // withdraw takes the word away.
-func withdraw(dir string) error {
-	if err := os.Remove(filepath.Join(dir, vouchedName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("store: %w", err)
-	}
-	return nil
-}
+func withdraw(dir string) error { return removeStale(filepath.Join(dir, vouchedName)) }
 
 // orderlyName is a file that says: the state's file was closed in order, and was of this identity then. While a store is
 // open it is not there. Open need not read a file that it speaks for, which takes a second for 600 MB.

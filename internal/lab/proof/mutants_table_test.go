@@ -288,7 +288,7 @@ var otherMutants = []mutant{
 	},
 	{
 		Name: "flush-half", Breaks: "what was deleted comes back with a flush",
-		File: "store/flush.go", Old: "			err = b.Delete(k)\n", New: "			err = nil\n",
+		File: "store/flush.go", Old: "			return b.Delete(k)\n", New: "			return nil\n",
 		By: check{"store", "^TestStore_IsAMap$", []string{"-rapid.shrinktime", "1s"}},
 	},
 	{
@@ -303,7 +303,7 @@ var otherMutants = []mutant{
 	},
 	{
 		Name: "digest-adds-only", Breaks: "replicas that differ in a row that was overwritten are taken for equal",
-		File: "store/buffer.go", Old: "tx.changed.put(r.full, r.summed, r.val)\n", New: "tx.changed.put(r.full, nil, r.val)\n",
+		File: "store/buffer.go", Old: "tx.changed.put(r.space.prefix, r.key, r.summed, r.val)\n", New: "tx.changed.put(r.space.prefix, r.key, nil, r.val)\n",
 		By: check{"store", "^TestDigest", nil},
 	},
 	{
