@@ -17,6 +17,16 @@ func (v *View) AllJobs(before Mark) iter.Seq[Job] {
 	return only(jobsByTime.Backward(v, "", from))
 }
 
+// JobRows returns a job's row and its items' as they are stored. While those are the same, so is what was made of them.
+func (v *View) JobRows(job string) []byte {
+	key := store.Str(job)
+	b := append(make([]byte, 0, 512), jobs.Bytes(v, key)...)
+	for _, raw := range items.Raw(v, key) {
+		b = append(b, raw...)
+	}
+	return b
+}
+
 // Errors yields what went wrong with a job's items, in their order: the last word on each.
 func (v *View) Errors(job string) iter.Seq[Text] {
 	return func(yield func(Text) bool) {

@@ -50,6 +50,7 @@ type call struct {
 	detail   string // of what was done that is no command, for the audit log
 	proposed bool   // a command was sent, which speaks for itself in the audit log
 	replayed bool   // the answer came out of an Idempotency-Key record
+	rendered []byte // the answer's data as JSON, in place of what the handler returns
 	views    []*fsm.View
 }
 

@@ -109,9 +109,8 @@ func (c *call) stamp() {
 }
 
 func (c *call) write(status int, e envelope) {
-	e.Meta = meta{RequestID: c.id, Timestamp: stampOf(time.Now().UnixNano())}
 	c.http.Response.ResetBody()
-	if err := json.MarshalWrite(c.http, &e, wire); err != nil {
+	if err := c.render(e); err != nil {
 		c.s.log.Error("answer not rendered", keyRequest, c.id, keyRoute, c.path(), keyError, err)
 		status = fasthttp.StatusInternalServerError
 		c.http.SetBodyString(`{"success":false,"data":null,"error":{"code":"INTERNAL_ERROR","message":"the answer could not be rendered"},"meta":{"request_id":"","timestamp":""}}`)
@@ -119,6 +118,25 @@ func (c *call) write(status int, e envelope) {
 	c.http.SetStatusCode(status)
 	c.http.SetContentType("application/json; charset=utf-8")
 	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+}
+
+// render writes the body. The envelope of a success is written by hand, since the encoder would parse rendered data again.
+func (c *call) render(e envelope) error {
+	if !e.Success {
+		e.Meta = meta{RequestID: c.id, Timestamp: stampOf(time.Now().UnixNano())}
+		return json.MarshalWrite(c.http, e, wire)
+	}
+	body := &c.http.Response
+	body.AppendBodyString(`{"success":true,"data":`)
+	if c.rendered != nil {
+		body.AppendBody(c.rendered)
+	} else if err := json.MarshalWrite(c.http, e.Payload, wire); err != nil {
+		return err
+	}
+	b := append(make([]byte, 0, 256), `,"error":null,"meta":{"request_id":"`...)
+	b = append(append(b, c.id...), `","timestamp":"`...) // saneID allows nothing that JSON escapes
+	body.AppendBody(append(time.Now().UTC().AppendFormat(b, stampLayout), `"}}`...))
+	return nil
 }
 
 // wire is how the types of package client are written: times with their milliseconds, as all answers have them, and positions that

@@ -169,16 +169,18 @@ func (s *Server) showJob(c *call, in at[jobID]) (out client.JobAnswer, err error
 	if err != nil {
 		return out, err
 	}
-	out.Job, err = jobOf(c.links(), j)
+	c.rendered, err = s.shown.answer(c.links(), j)
 	return out, err
 }
 
 // jobOf is a job with its items, as its owner sees it.
-func jobOf(l links, j jobAt) (client.Job, error) {
+func jobOf(l links, j jobAt) (client.Job, error) { return jobWith(l, j, placeOf(j.view, j.Job)) }
+
+func jobWith(l links, j jobAt, place *client.QueuePlace) (client.Job, error) {
 	items := j.items()
 	out := client.Job{
 		JobID: j.ID, UserID: j.User, Status: client.Status(j.Status), Preset: j.Preset, TotalItems: j.Total, DoneItems: j.Done, FailedItems: j.Failed,
-		Items: make([]client.JobItem, 0, len(items)), AutoConfirm: j.AutoConfirm, AutoExecute: j.Auto != nil, RetryOf: j.RetryOf, Queue: placeOf(j.view, j.Job),
+		Items: make([]client.JobItem, 0, len(items)), AutoConfirm: j.AutoConfirm, AutoExecute: j.Auto != nil, RetryOf: j.RetryOf, Queue: place,
 		CreatedAt: stamp(j.CreatedAt), UpdatedAt: stamp(j.UpdatedAt),
 	}
 	for _, it := range items {

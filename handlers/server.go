@@ -102,6 +102,7 @@ type Server struct {
 	jwt       *tokens
 	oidc      *oidc.Verifier
 	signing   *signing
+	shown     jobCache
 	doors     *doors
 	live      atomic.Pointer[live]
 	watch     watchers

@@ -57,6 +57,8 @@ func (p *Presigner) URL(a Ask) (string, error) {
 
 // Signer signs for one moment, one bucket and one way to reach it: an answer has a URL or two for each picture.
 type Signer struct {
+	AccessKey string // that it signs with
+
 	origin string    // scheme://host
 	prefix string    // /bucket/
 	query  string    // canonical, up to the value of X-Amz-Expires
@@ -88,12 +90,13 @@ func (p *Presigner) signer(base, bucket string, at time.Time) (*Signer, error) {
 	credential := escape(p.AccessKey+"/"+s.String(), false)
 	key := p.ring.key(p.Secret, s)
 	return &Signer{
-		origin: to.Scheme + "://" + to.Host,
-		prefix: "/" + escape(bucket, true) + "/",
-		query:  "X-Amz-Algorithm=" + algorithm + "&X-Amz-Credential=" + credential + "&X-Amz-Date=" + stamp + "&X-Amz-Expires=",
-		middle: "\nhost:" + to.Host + "\n\nhost\n" + unsignedPayload,
-		start:  algorithm + "\n" + stamp + "\n" + s.String() + "\n",
-		macs:   sync.Pool{New: func() any { return &keyedMAC{Hash: hmac.New(sha256.New, key)} }},
+		AccessKey: p.AccessKey,
+		origin:    to.Scheme + "://" + to.Host,
+		prefix:    "/" + escape(bucket, true) + "/",
+		query:     "X-Amz-Algorithm=" + algorithm + "&X-Amz-Credential=" + credential + "&X-Amz-Date=" + stamp + "&X-Amz-Expires=",
+		middle:    "\nhost:" + to.Host + "\n\nhost\n" + unsignedPayload,
+		start:     algorithm + "\n" + stamp + "\n" + s.String() + "\n",
+		macs:      sync.Pool{New: func() any { return &keyedMAC{Hash: hmac.New(sha256.New, key)} }},
 	}, nil
 }
 
