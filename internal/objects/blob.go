@@ -264,6 +264,10 @@ func (w *Draft) Write(p []byte) (int, error) {
 		return 0, tooLarge(w.limit)
 	}
 	n, err := w.file.Write(p)
+	const step = 1 << 20 // the disk works while the rest arrives, and the sync at the end is short
+	if from, to := w.size/step*step, (w.size+int64(n))/step*step; from < to {
+		store.StartWriteback(w.file, from, to)
+	}
 	w.sha256.Write(p[:n])
 	w.mu.Lock()
 	w.size += int64(n)
