@@ -12,8 +12,11 @@ import (
 // time of one flush, by its transaction, and three times that would stay the node's: from garbageMost on it is collected more often.
 const (
 	garbageOfLive = 200       // percent of what lives
+	garbageFloor  = 32 << 20  // bytes: what lives is a few MB between flushes, and would be collected many times a second
 	garbageMost   = 128 << 20 // bytes
 	garbageLeast  = 50        // percent: a collection costs by what lives, so that less would cost without end
+
+	heapMinimum = 4 << 20 // the runtime lets a heap grow to GOGC percent of this, however little lives
 )
 
 // collectAt is GOGC where live bytes are in use.
@@ -21,7 +24,7 @@ func collectAt(live uint64) int {
 	if live == 0 {
 		return garbageOfLive
 	}
-	return max(garbageLeast, int(min(garbageOfLive, 100*garbageMost/live)))
+	return max(garbageLeast, int(min(max(garbageOfLive, 100*garbageFloor/max(live, heapMinimum)), 100*garbageMost/live)))
 }
 
 // boundGarbage sets how often garbage is collected, anew after each collection; unless the operator has said it with GOGC. A GOMEMLIMIT

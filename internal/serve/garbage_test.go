@@ -8,7 +8,8 @@ import (
 // The heap goes to live + live × percent / 100.
 func TestCollect_GarbageIsBounded(t *testing.T) {
 	for _, c := range []struct{ live, most uint64 }{
-		{0, 0}, {10 << 20, 30 << 20}, {64 << 20, 192 << 20}, // three times what lives
+		{0, 0}, {4 << 20, 36 << 20}, {10 << 20, 42 << 20}, // 32 MB beside what lives
+		{20 << 20, 60 << 20}, {64 << 20, 192 << 20}, // three times what lives
 		{100 << 20, 228 << 20}, {250 << 20, 378 << 20}, // 128 MB beside it
 		{1 << 30, 3 << 29}, {10 << 30, 15 << 30}, // half as much as lives
 	} {
