@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"time"
 
@@ -198,6 +199,7 @@ func (r *proposer) run(ctx context.Context) {
 		case <-ctx.Done():
 			continue
 		}
+		runtime.Gosched() // who is woken runs next: yielding lets the requests that have arrived join this group
 		leader, changed := r.leader.get()
 		if leader != "" {
 			if g := r.take(); g != nil {
@@ -537,8 +539,12 @@ func (b *batcher) close() {
 func (b *batcher) run() {
 	for {
 		b.slots <- struct{}{} // first the slot: more may be pending by the time there is one
-		groups := b.take(b.least())
-		for groups == nil {
+		for {
+			runtime.Gosched() // as in proposer.run
+			if groups := b.take(b.least()); groups != nil {
+				b.propose(groups)
+				break
+			}
 			b.mu.Lock()
 			closed := b.closed
 			b.mu.Unlock()
@@ -546,9 +552,7 @@ func (b *batcher) run() {
 				return
 			}
 			<-b.wake
-			groups = b.take(b.least())
 		}
-		b.propose(groups)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -57,6 +58,7 @@ func (b *broker) run(ctx context.Context) {
 	b.takeStock()
 	b.log.Info("queue: serving", "term", b.term)
 	for {
+		runtime.Gosched() // polls that have arrived join the line first, and share a Lease
 		b.turnAway()
 		b.match(ctx)
 		next, any := b.expire(ctx)
@@ -163,15 +165,15 @@ func (b *broker) poke() {
 }
 
 // poll waits for a grant, and says what the worker should know when there is none.
-func (b *broker) poll(ctx context.Context, want fsm.Want, patience time.Duration) (Answer, error) {
-	g, err := b.wait(ctx, want, patience)
+func (b *broker) poll(ctx context.Context, m pollMessage) (Answer, error) {
+	g, err := b.wait(ctx, m.Want, m.Wait)
 	if err != nil || g != nil {
 		return Answer{Grant: g, Directive: directiveRun}, err
 	}
 	v := b.node.View()
 	defer v.Close()
-	w, _ := v.Worker(want.Worker)
-	return Answer{Directive: w.Directive(), Skipped: v.Skipped(want)}, nil
+	w, _ := v.Worker(m.Want.Worker)
+	return Answer{Directive: w.Directive(), Skipped: v.Skipped(m.Want)}, nil
 }
 
 // wait parks a poll until it is granted something, its time is over, or the term ends.
@@ -270,7 +272,7 @@ func (b *broker) dismiss(w *waiter) {
 	w.got <- nil
 }
 
-func (b *broker) depth() Depth {
+func (b *broker) depth(context.Context, struct{}) (Depth, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
@@ -280,7 +282,7 @@ func (b *broker) depth() Depth {
 			d.Silent++
 		}
 	}
-	return d
+	return d, nil
 }
 
 // maxWants is how many waiting workers one Lease serves.
@@ -753,20 +755,20 @@ func (b *broker) name(ctx context.Context, c fsm.ExpireLeases) {
 }
 
 // renew answers a heartbeat.
-func (b *broker) renew(fence uint64, progress []Progress) (Beat, error) {
+func (b *broker) renew(_ context.Context, m beatMessage) (Beat, error) {
 	v := b.node.View()
 	defer v.Close()
-	l, ok := v.Lease(fence)
+	l, ok := v.Lease(m.Fence)
 	if !ok || l.Lost() {
 		return Beat{}, fsm.Refuse(fsm.LeaseLost, "the lease is not held any more; drop its items and ask for new work")
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if l.Ended == "" && !b.book.renew(fence) {
+	if l.Ended == "" && !b.book.renew(m.Fence) {
 		return Beat{}, fsm.Refuse(fsm.LeaseLost, "the lease has just run out; drop its items and ask for new work")
 	}
 	if l.Ended == "" {
-		b.progress.note(l.Job, progress, l.Granted)
+		b.progress.note(l.Job, m.Progress, l.Granted)
 	}
 	return Beat{TTL: time.Duration(l.TTL), Cancel: v.Dropped(l)}, nil
 }

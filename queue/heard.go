@@ -47,9 +47,7 @@ const listened = " "
 // Heard says when workers were last heard of that would take what a job has ready. atLeast: it is longer ago for the last of them.
 func (q *Queue) Heard(ctx context.Context, e fsm.Explanation) (heard fsm.Heard, atLeast bool, err error) {
 	about := fsm.Explanation{Job: fsm.Job{Preset: e.Job.Preset}, Queues: e.Queues}
-	heard, err = atLeader(ctx, q, time.Time{},
-		func(b *broker) (fsm.Heard, error) { return b.heard(about), nil },
-		func(ctx context.Context) (fsm.Heard, error) { return ask[fsm.Heard](ctx, q, heardPath, about) })
+	heard, err = heards.askNow(ctx, q, about)
 	term, known := heard[listened]
 	return heard, known && heard[""] == term, err
 }
@@ -67,11 +65,7 @@ type silenceOf struct {
 
 // Silence says it of the workers that are named, or else of each on record. Who waits for work or has some is not silent.
 func (q *Queue) Silence(ctx context.Context, workers ...string) (map[string]Silence, error) {
-	all, err := atLeader(ctx, q, time.Time{},
-		func(b *broker) (map[string]int64, error) { return b.silence(workers), nil },
-		func(ctx context.Context) (map[string]int64, error) {
-			return ask[map[string]int64](ctx, q, silencePath, silenceOf{workers})
-		})
+	all, err := silences.askNow(ctx, q, silenceOf{workers})
 	term, known := all[listened]
 	out := map[string]Silence{}
 	for worker, ago := range all {
@@ -81,16 +75,16 @@ func (q *Queue) Silence(ctx context.Context, workers ...string) (map[string]Sile
 }
 
 // heard says it of those who would take a job's work, by what they last asked for.
-func (b *broker) heard(e fsm.Explanation) fsm.Heard {
+func (b *broker) heard(_ context.Context, e fsm.Explanation) (fsm.Heard, error) {
 	out := fsm.Heard{}
 	out[listened] = b.eachHeard(nil, func(w fsm.Worker, want fsm.Want, ago int64) { out.Hear(e, w, want, ago) })
-	return out
+	return out, nil
 }
 
-func (b *broker) silence(workers []string) map[string]int64 {
+func (b *broker) silence(_ context.Context, m silenceOf) (map[string]int64, error) {
 	out := map[string]int64{}
-	out[listened] = b.eachHeard(workers, func(w fsm.Worker, _ fsm.Want, ago int64) { out[w.ID] = ago })
-	return out
+	out[listened] = b.eachHeard(m.Workers, func(w fsm.Worker, _ fsm.Want, ago int64) { out[w.ID] = ago })
+	return out, nil
 }
 
 // eachHeard puts together who waits, who was heard of in this term and whom the state knows, and returns for how long the term has lasted.

@@ -83,46 +83,35 @@ func (b *board) drop(job string) {
 	}
 }
 
-// follow parks until there is something newer than after, or the context or
-// patience ends; then the version is the old one.
-func (b *broker) follow(ctx context.Context, job string, after uint64, patience time.Duration) (Percents, error) {
-	timeout := time.NewTimer(patience)
-	defer timeout.Stop()
-	for {
-		b.mu.Lock()
-		if b.book.jobs[job] == 0 {
-			b.mu.Unlock()
-			return Percents{Version: after}, b.idle(ctx, timeout)
-		}
-		p := b.progress.of(job)
-		now, changed := p.Percents, p.changed
-		b.mu.Unlock()
-		if now.Version > after {
-			return now, nil
-		}
-		select {
-		case <-changed:
-		case <-timeout.C:
-			return Percents{Version: after}, nil
-		case <-ctx.Done():
-			return Percents{Version: after}, nil
-		case <-b.done:
-			return Percents{}, errNotLeading
-		}
-	}
-}
-
 // idlePause is how soon somebody who follows a job that nobody works on asks again.
 const idlePause = 2 * time.Second
 
-// idle waits a little: nobody works on the job now.
-func (b *broker) idle(ctx context.Context, timeout *time.Timer) error {
-	select {
-	case <-time.After(idlePause):
-	case <-timeout.C:
-	case <-ctx.Done():
-	case <-b.done:
-		return errNotLeading
+// follow parks until there is something newer than m.After, or the context or
+// the wait ends; then the version is the old one.
+func (b *broker) follow(ctx context.Context, m followMessage) (Percents, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.Wait)
+	defer cancel()
+	for {
+		var now percents
+		var idle <-chan time.Time
+		b.mu.Lock()
+		if b.book.jobs[m.Job] > 0 {
+			now = *b.progress.of(m.Job)
+		} else {
+			idle = time.After(idlePause)
+		}
+		b.mu.Unlock()
+		if now.Version > m.After {
+			return now.Percents, nil
+		}
+		select {
+		case <-now.changed:
+			continue
+		case <-b.done:
+			return Percents{}, errNotLeading
+		case <-idle:
+		case <-ctx.Done():
+		}
+		return Percents{Version: m.After}, nil
 	}
-	return nil
 }

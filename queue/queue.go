@@ -33,7 +33,9 @@ func New(n *node.Node, log *slog.Logger) *Queue {
 	}
 	q := &Queue{node: n, log: log, changed: make(chan struct{})}
 	n.Subscribe(q.hear)
-	q.serve()
+	for _, e := range []interface{ serve(*Queue) }{polls, beats, controls, follows, depths, heards, silences} {
+		e.serve(q)
+	}
 	n.Metrics().MustRegister(gauges{q})
 	n.WhileLeader("queue", q.lead)
 	return q
@@ -53,12 +55,7 @@ func (q *Queue) Poll(ctx context.Context, w fsm.Want, wait time.Duration) (Answe
 	if w.Poll == "" {
 		w.Poll = rand.Text() // so that registering again after a lost leader finds the same grant
 	}
-	until := time.Now().Add(wait)
-	return atLeader(ctx, q, until,
-		func(b *broker) (Answer, error) { return b.poll(ctx, w, time.Until(until)) },
-		func(ctx context.Context) (Answer, error) {
-			return ask[Answer](ctx, q, pollPath, pollMessage{w, max(time.Until(until), 0)})
-		})
+	return polls.ask(ctx, q, wait, func(left time.Duration) pollMessage { return pollMessage{w, left} })
 }
 
 // Beat is the answer to a heartbeat.
@@ -69,26 +66,13 @@ type Beat struct {
 
 // Heartbeat renews a lease. A holder that lost it is refused with fsm.LeaseLost.
 func (q *Queue) Heartbeat(ctx context.Context, fence uint64, progress []Progress) (Beat, error) {
-	return atLeader(ctx, q, time.Time{},
-		func(b *broker) (Beat, error) { return b.renew(fence, progress) },
-		func(ctx context.Context) (Beat, error) {
-			return ask[Beat](ctx, q, beatPath, beatMessage{fence, progress})
-		})
+	return beats.askNow(ctx, q, beatMessage{fence, progress})
 }
 
 // Control renews a worker's leases and waits, at most c.Wait, for something the
 // worker does not know: a cancel, a lost lease, a directive.
 func (q *Queue) Control(ctx context.Context, c ControlAsk) (ControlAnswer, error) {
-	until := time.Now().Add(c.Wait)
-	return atLeader(ctx, q, until,
-		func(b *broker) (ControlAnswer, error) {
-			c.Wait = time.Until(until)
-			return b.control(ctx, c)
-		},
-		func(ctx context.Context) (ControlAnswer, error) {
-			c.Wait = max(time.Until(until), 0)
-			return ask[ControlAnswer](ctx, q, controlPath, c)
-		})
+	return controls.ask(ctx, q, c.Wait, func(left time.Duration) ControlAsk { return ControlAsk{c.Worker, c.Leases, c.Told, left} })
 }
 
 // followWait is how long Progress waits for something new.
@@ -98,12 +82,7 @@ const followWait = 20 * time.Second
 // there is something newer than version after; or after a while what it was
 // given, with the same version.
 func (q *Queue) Progress(ctx context.Context, job string, after uint64) (Percents, error) {
-	until := time.Now().Add(followWait)
-	return atLeader(ctx, q, until,
-		func(b *broker) (Percents, error) { return b.follow(ctx, job, after, time.Until(until)) },
-		func(ctx context.Context) (Percents, error) {
-			return ask[Percents](ctx, q, followPath, followMessage{job, after, max(time.Until(until), 0)})
-		})
+	return follows.ask(ctx, q, followWait, func(left time.Duration) followMessage { return followMessage{job, after, left} })
 }
 
 // Depth is what the leader's volatile half holds, for the operator's eyes.
@@ -116,9 +95,7 @@ type Depth struct {
 
 // Depth asks the leader.
 func (q *Queue) Depth(ctx context.Context) (Depth, error) {
-	return atLeader(ctx, q, time.Time{},
-		func(b *broker) (Depth, error) { return b.depth(), nil },
-		func(ctx context.Context) (Depth, error) { return ask[Depth](ctx, q, depthPath, struct{}{}) })
+	return depths.askNow(ctx, q, struct{}{})
 }
 
 // lead is the leader's duty: a broker for as long as the term lasts.
@@ -153,16 +130,23 @@ func (q *Queue) hear(c fsm.Changes) {
 	}
 }
 
-// How the nodes speak of the queue on the cluster port.
-const (
-	pollPath    = "/queue/poll"
-	beatPath    = "/queue/beat"
-	controlPath = "/queue/control"
-	followPath  = "/queue/follow"
-	depthPath   = "/queue/depth"
-	heardPath   = "/queue/heard"
-	silencePath = "/queue/silence"
+// endpoint is a function of the leader's broker that other nodes reach on the cluster port.
+type endpoint[M, A any] struct {
+	path   string
+	answer func(*broker, context.Context, M) (A, error)
+}
 
+var (
+	polls    = endpoint[pollMessage, Answer]{"/queue/poll", (*broker).poll}
+	beats    = endpoint[beatMessage, Beat]{"/queue/beat", (*broker).renew}
+	controls = endpoint[ControlAsk, ControlAnswer]{"/queue/control", (*broker).control}
+	follows  = endpoint[followMessage, Percents]{"/queue/follow", (*broker).follow}
+	depths   = endpoint[struct{}, Depth]{"/queue/depth", (*broker).depth}
+	heards   = endpoint[fsm.Explanation, fsm.Heard]{"/queue/heard", (*broker).heard}
+	silences = endpoint[silenceOf, map[string]int64]{"/queue/silence", (*broker).silence}
+)
+
+const (
 	patience = 10 * time.Second      // to find a leader, beyond a request's own wait
 	pause    = 50 * time.Millisecond // before the leader is looked for again
 )
@@ -189,24 +173,23 @@ type reply[A any] struct {
 	Answer  A            `cbor:"2,keyasint"`
 }
 
-// atLeader runs local if this node's broker leads, else remote, and again after
-// a change of leader until it is answered. A request's own time (until; zero:
-// none) is exceeded only to find a leader.
-func atLeader[A any](ctx context.Context, q *Queue, until time.Time, local func(*broker) (A, error), remote func(context.Context) (A, error)) (A, error) {
-	end := time.Now().Add(patience)
-	if !until.IsZero() {
-		end = until.Add(patience)
-	}
-	ctx, cancel := context.WithDeadline(ctx, end)
+// askNow is ask for what is answered at once.
+func (e endpoint[M, A]) askNow(ctx context.Context, q *Queue, m M) (A, error) {
+	return e.ask(ctx, q, 0, func(time.Duration) M { return m })
+}
+
+// ask has the leader answer, here or there, and asks again after a change of leader. message is told what is left of the request's
+// own wait, which is exceeded only to find a leader.
+func (e endpoint[M, A]) ask(ctx context.Context, q *Queue, wait time.Duration, message func(left time.Duration) M) (a A, err error) {
+	until := time.Now().Add(wait)
+	ctx, cancel := context.WithDeadline(ctx, until.Add(patience))
 	defer cancel()
 	for {
 		b, changed := q.current()
-		var a A
-		var err error
-		if b != nil {
-			a, err = local(b)
+		if m := message(max(time.Until(until), 0)); b != nil {
+			a, err = e.answer(b, ctx, m)
 		} else {
-			a, err = remote(ctx)
+			a, err = forward[A](ctx, q, e.path, m)
 		}
 		var refused *fsm.Refusal
 		if err == nil || errors.As(err, &refused) {
@@ -222,8 +205,8 @@ func atLeader[A any](ctx context.Context, q *Queue, until time.Time, local func(
 	}
 }
 
-// ask puts a question to the leader.
-func ask[A any](ctx context.Context, q *Queue, path string, m any) (A, error) {
+// forward puts a question to the leader.
+func forward[A any](ctx context.Context, q *Queue, path string, m any) (A, error) {
 	var r reply[A]
 	body, err := store.Encode(m)
 	if err != nil {
@@ -242,35 +225,12 @@ func ask[A any](ctx context.Context, q *Queue, path string, m any) (A, error) {
 	return r.Answer, nil
 }
 
-// serve answers what followers ask.
-func (q *Queue) serve() {
-	serve(q, pollPath, func(ctx context.Context, b *broker, m pollMessage) (Answer, error) {
-		return b.poll(ctx, m.Want, m.Wait)
-	})
-	serve(q, beatPath, func(_ context.Context, b *broker, m beatMessage) (Beat, error) {
-		return b.renew(m.Fence, m.Progress)
-	})
-	serve(q, controlPath, func(ctx context.Context, b *broker, m ControlAsk) (ControlAnswer, error) {
-		return b.control(ctx, m)
-	})
-	serve(q, followPath, func(ctx context.Context, b *broker, m followMessage) (Percents, error) {
-		return b.follow(ctx, m.Job, m.After, m.Wait)
-	})
-	serve(q, heardPath, func(_ context.Context, b *broker, about fsm.Explanation) (fsm.Heard, error) {
-		return b.heard(about), nil
-	})
-	serve(q, silencePath, func(_ context.Context, b *broker, m silenceOf) (map[string]int64, error) {
-		return b.silence(m.Workers), nil
-	})
-	serve(q, depthPath, func(_ context.Context, b *broker, _ struct{}) (Depth, error) { return b.depth(), nil })
-}
-
 // maxMessage bounds what another node may send.
 const maxMessage = 1 << 20
 
-// serve makes an endpoint out of a function of the broker; 421 when this node does not lead.
-func serve[M, A any](q *Queue, path string, fn func(context.Context, *broker, M) (A, error)) {
-	q.node.Handle("POST "+path, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+// serve answers what followers ask; 421 when this node does not lead.
+func (e endpoint[M, A]) serve(q *Queue) {
+	q.node.Handle("POST "+e.path, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var m M
 		body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxMessage))
 		if err == nil {
@@ -286,7 +246,7 @@ func serve[M, A any](q *Queue, path string, fn func(context.Context, *broker, M)
 			return
 		}
 		var r reply[A]
-		if r.Answer, err = fn(req.Context(), b, m); err != nil && !errors.As(err, &r.Refusal) {
+		if r.Answer, err = e.answer(b, req.Context(), m); err != nil && !errors.As(err, &r.Refusal) {
 			http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 			return
 		}
