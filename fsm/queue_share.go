@@ -43,33 +43,21 @@ var (
 
 	// fair orders the users with ready work of a preset within their class; a
 	// user at its cap is not in it.
-	fair = store.NewIndex(shares, "shares_fair", func(_ store.Key, s share) []store.Key {
-		if s.Leased >= s.Max {
-			return nil
-		}
-		var keys []store.Key
-		for preset, n := range s.Waiting {
-			if n > 0 {
-				keys = append(keys, store.Str(preset).Str(s.Class).Uint(s.VTime))
-			}
-		}
-		return keys
-	})
+	fair = store.NewIndex(shares, "shares_fair", func(_ store.Key, s share) []store.Key { return s.ranked(s.VTime) })
 
 	// hungry orders the same users by how long they have waited for a grant.
-	hungry = store.NewIndex(shares, "shares_hungry", func(_ store.Key, s share) []store.Key {
-		if s.Leased >= s.Max {
-			return nil
-		}
-		var keys []store.Key
-		for preset, n := range s.Waiting {
-			if n > 0 {
-				keys = append(keys, store.Str(preset).Str(s.Class).Uint(uint64(s.Hungry)))
-			}
-		}
-		return keys
-	})
+	hungry = store.NewIndex(shares, "shares_hungry", func(_ store.Key, s share) []store.Key { return s.ranked(uint64(s.Hungry)) })
 )
+
+// ranked gives a user's index keys for the presets that it could be served with.
+func (s share) ranked(by uint64) (keys []store.Key) {
+	for preset, n := range s.Waiting {
+		if n > 0 && s.Leased < s.Max {
+			keys = append(keys, store.Str(preset).Str(s.Class).Uint(by))
+		}
+	}
+	return keys
+}
 
 func classOf(tx *Tx, name string) class {
 	c, ok := classes.Get(tx, store.Str(name))

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/akfldk1028/stoker/store"
@@ -88,24 +90,9 @@ func (m *Machine) HashAt(index uint64) (sum [32]byte, ok bool) {
 	m.trail.mu.Lock()
 	defer m.trail.mu.Unlock()
 	t := &m.trail
-	at := func(fs []Footprint) (Footprint, bool) {
-		i, found := slices.BinarySearchFunc(fs, index, func(f Footprint, index uint64) int {
-			switch {
-			case f.Index < index:
-				return -1
-			case f.Index > index:
-				return 1
-			}
-			return 0
-		})
-		if !found {
-			return Footprint{}, false
-		}
-		return fs[i], true
-	}
 	for _, part := range [][]Footprint{t.dense[t.next:], t.dense[:t.next], t.coarse} {
-		if f, found := at(part); found {
-			return f.Hash, true
+		if i, found := sort.Find(len(part), func(i int) int { return cmp.Compare(index, part[i].Index) }); found {
+			return part[i].Hash, true
 		}
 	}
 	return sum, false

@@ -262,45 +262,34 @@ func atWork(tx *Tx, w Worker) bool {
 	return w.LastGrant != 0 && w.LastGrant+workerGone > tx.now() || leasesByWorker.Len(tx, store.Str(w.ID)) > 0
 }
 
-// worked notes an item that a worker has done: its row of faults is over.
-func worked(tx *Tx, id string) {
-	w, ok := workers.Get(tx, store.Str(id))
-	if !ok {
-		return
-	}
-	w.Done++
-	w.Faults = 0
-	putWorker(tx, w)
-}
-
-// fell counts items that a worker has failed at, and items that it gave back.
-func fell(tx *Tx, id string, failed, released int) {
-	w, ok := workers.Get(tx, store.Str(id))
-	if !ok {
-		return
-	}
-	w.Failed += int64(failed)
-	w.Release += int64(released)
-	putWorker(tx, w)
-}
-
-// missed counts a lease that a worker has lost.
-func missed(tx *Tx, id string) {
+// changeWorker changes the row of a worker that has one.
+func changeWorker(tx *Tx, id string, change func(*Worker)) {
 	if w, ok := workers.Get(tx, store.Str(id)); ok {
-		w.Lost++
+		change(&w)
 		putWorker(tx, w)
 	}
 }
 
+// worked notes an item that a worker has done: its row of faults is over.
+func worked(tx *Tx, id string) {
+	changeWorker(tx, id, func(w *Worker) { w.Done, w.Faults = w.Done+1, 0 })
+}
+
+// fell counts items that a worker has failed at, and items that it gave back.
+func fell(tx *Tx, id string, failed, released int) {
+	changeWorker(tx, id, func(w *Worker) { w.Failed, w.Release = w.Failed+int64(failed), w.Release+int64(released) })
+}
+
+// missed counts a lease that a worker has lost.
+func missed(tx *Tx, id string) { changeWorker(tx, id, func(w *Worker) { w.Lost++ }) }
+
 // lacks notes that a worker has not what a preset needs; it is not granted that
 // preset again before its next boot.
 func lacks(tx *Tx, id, preset string) {
-	w, ok := workers.Get(tx, store.Str(id))
-	if !ok || slices.Contains(w.Missing, preset) {
-		return
+	if w, ok := workers.Get(tx, store.Str(id)); ok && !slices.Contains(w.Missing, preset) {
+		w.Missing = append(w.Missing, preset)
+		putWorker(tx, w)
 	}
-	w.Missing = append(slices.Clone(w.Missing), preset)
-	putWorker(tx, w)
 }
 
 // endQuarantine lets a worker try again.
