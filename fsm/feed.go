@@ -115,8 +115,7 @@ func (tx *Tx) publishNotes() {
 	for part := range slices.Chunk(tx.notes, feedChunk) {
 		end := part[len(part)-1]
 		row := feedRow{Wall: tx.wall(), Clock: tx.now(), Epoch: tx.m.Epoch, Last: end.First + end.More, Notes: part}
-		feed.Add(tx.Tx, store.Uint(tx.m.Index).Uint(uint64(part[0].First)), row)
-		tx.m.FeedBytes += int64(len(encode(row)))
+		tx.m.FeedBytes += int64(feed.Add(tx.Tx, store.Uint(tx.m.Index).Uint(uint64(part[0].First)), row))
 	}
 	tx.changes.Told = true
 	tx.notes = nil

@@ -252,7 +252,7 @@ func argumentsOf(v *View) map[string][]any {
 		"History": {job.ID, Mark{}}, "LastStep": {job.ID}, "Explain": {"queued"}, "Reason": {Explanation{Job: job}, Heard(nil)}, "JobRecord": {job.ID}, "Archived": {"archived"}, "Segment": {uint64(1)},
 		"DeadLetters": {"", -1, 10}, "DeadOf": {"dead"}, "Errors": {"dead"}, "Served": {"interior"},
 
-		"Remembers": {Idem{Scope: "u1", Key: "k"}}, "Lease": {lease.Fence}, "LeasesOf": {job.ID}, "Dropped": {LeaseRow{Granted: []int{1}}}, "Granted": {"w1", "p1"}, "Holds": {"w1", lease.Fence},
+		"Remembers": {Idem{Scope: "u1", Key: "k"}}, "Lease": {lease.Fence}, "LeasesOf": {job.ID}, "JobRows": {job.ID}, "Dropped": {LeaseRow{Granted: []int{1}}}, "Granted": {"w1", "p1"}, "Holds": {"w1", lease.Fence},
 		"Worker": {"w1"}, "WorkersAfter": {""}, "WorkerLeases": {"w1"}, "Oldest": {"free", "interior"}, "ReadySince": {"interior"}, "Waits": {"interior", "u1"}, "Skipped": {Want{Worker: "w1", Presets: []string{"seller"}}},
 
 		"Object": {o.Bucket, o.Key}, "ObjectsIn": {"photos"}, "Record": {o.Ref()}, "Staged": {"photos", job.OutputKey(0), lease.Fence}, "OnlyOn": {"n1"},
