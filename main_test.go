@@ -31,16 +31,17 @@ var rooms = map[string][]string{
 	"store":    {},
 	"client":   {},
 
-	"internal/account": {"internal/archive", "internal/objects", "node", "fsm"},
-	"internal/oidc":    {"fsm"},
-	"internal/archive": {"internal/objects", "node", "fsm"},
-	"internal/backup":  {"internal/objects", "node", "fsm", "store"},
-	"internal/objects": {"node", "fsm", "store"},
+	"internal/account": {"internal/archive", "internal/objects", "node", "fsm", "internal/wake"},
+	"internal/oidc":    {"fsm", "internal/wake"},
+	"internal/archive": {"internal/objects", "node", "fsm", "internal/wake"},
+	"internal/backup":  {"internal/objects", "node", "fsm", "store", "internal/wake"},
+	"internal/objects": {"node", "fsm", "store", "internal/wake"},
 	"internal/query":   {"fsm", "store"},
-	"internal/webhook": {"node", "fsm", "store"},
-	"internal/payment": {"fsm"},
+	"internal/webhook": {"node", "fsm", "store", "internal/wake"},
+	"internal/payment": {"fsm", "internal/wake"},
 	"internal/pki":     {},
 	"internal/history": {},
+	"internal/wake":    {},
 
 	"internal/serve": {
 		"handlers", "queue", "node", "fsm", "internal/account", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/webhook",
@@ -49,7 +50,7 @@ var rooms = map[string][]string{
 	"internal/doctor":   {"client", "internal/config", "internal/pki", "internal/setup", "internal/show"},
 	"internal/config":   {"internal/textfile"},
 	"internal/textfile": {},
-	"internal/otlp":     {},
+	"internal/otlp":     {"internal/wake"},
 	"internal/slack":    {},
 
 	"internal/cli": {

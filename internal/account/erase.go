@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -27,10 +28,7 @@ func (r *runner) erase(ctx context.Context, user string) error {
 		if step, err = apply(ctx, r.node, fsm.EraseUser{User: user}); !step.More {
 			break
 		}
-		select {
-		case <-time.After(stepPause):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, stepPause)
 	}
 	return err
 }

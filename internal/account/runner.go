@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/archive"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -36,15 +38,9 @@ func Start(n *node.Node, store *objects.Store, log *slog.Logger) {
 // start runs a task for each user that pending lists, until it succeeds.
 func (r *runner) start(name string, pending func(*fsm.View) []string, task func(ctx context.Context, user string) error) {
 	changed := make(chan struct{}, 1)
-	notify := func() {
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
-	}
 	r.node.Subscribe(func(c fsm.Changes) {
 		if c.Accounts || c.Restored {
-			notify()
+			wake.Signal(changed)
 		}
 	})
 	r.node.WhileLeader(name, func(ctx context.Context, _ uint64) {
@@ -63,13 +59,10 @@ func (r *runner) start(name string, pending func(*fsm.View) []string, task func(
 				tasks.Go(func() {
 					r.retry(ctx, slots, r.log.With("task", name, "user", user), func() error { return task(ctx, user) })
 					running.Delete(user)
-					notify() // the user may have asked again meanwhile
+					wake.Signal(changed) // the user may have asked again meanwhile
 				})
 			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+			wake.On(ctx, changed)
 		}
 	})
 }
@@ -88,10 +81,7 @@ func (r *runner) retry(ctx context.Context, slots chan struct{}, log *slog.Logge
 			return
 		}
 		log.Warn("work on an account failed; it is tried again", "in", pause, "error", err)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, pause)
 	}
 }
 
@@ -102,10 +92,7 @@ func (r *runner) eachJob(ctx context.Context, user string, visit func(fsm.JobRec
 	v.Close()
 	for _, id := range ids {
 		j, ok, err := r.job(id)
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil && ok {
+		if err = cmp.Or(err, ctx.Err()); err == nil && ok {
 			err = visit(j)
 		}
 		if err != nil {

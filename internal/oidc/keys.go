@@ -16,6 +16,8 @@ import (
 
 	"github.com/lestrrat-go/jwx/v2/jwk"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 const (
@@ -81,9 +83,7 @@ func (i *issuer) keysWith(ctx context.Context, kid string) (jwk.Set, error) {
 }
 
 func (i *issuer) fetch() (err error) {
-	select {
-	case <-time.After(time.Until(i.fetched.Add(fetchPause))):
-	case <-i.ctx.Done():
+	if !wake.After(i.ctx, time.Until(i.fetched.Add(fetchPause))) {
 		return i.ctx.Err()
 	}
 	if err = i.discover(); err == nil {

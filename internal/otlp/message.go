@@ -5,30 +5,15 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 )
 
 // The messages of opentelemetry/proto/trace/v1 as OTLP's JSON has them: names in lowerCamelCase, 64-bit numbers as text, ids in hex.
 type (
-	request struct {
-		ResourceSpans []resourceSpans `json:"resourceSpans"`
-	}
-	resourceSpans struct {
-		Resource   origin       `json:"resource"`
-		ScopeSpans []scopeSpans `json:"scopeSpans"`
-	}
-	origin struct {
-		Attributes []keyValue `json:"attributes"`
-	}
-	scopeSpans struct {
-		Scope scope  `json:"scope"`
-		Spans []span `json:"spans"`
-	}
-	scope struct {
-		Name string `json:"name"`
-	}
-	span struct {
+	object = map[string]any
+	span   struct {
 		TraceID    string     `json:"traceId"`
 		SpanID     string     `json:"spanId"`
 		ParentID   string     `json:"parentSpanId,omitempty"`
@@ -45,27 +30,24 @@ type (
 		Message string `json:"message,omitempty"`
 	}
 	keyValue struct {
-		Key   string         `json:"key"`
-		Value map[string]any `json:"value"`
+		Key   string `json:"key"`
+		Value object `json:"value"`
 	}
 )
 
 // messageOf puts spans, which share a resource, into one request.
-func messageOf(spans []sdk.ReadOnlySpan) request {
-	var r resourceSpans
-	byScope := map[string]int{}
+func messageOf(spans []sdk.ReadOnlySpan) object {
+	var origin *resource.Resource
+	byScope := map[string][]span{}
 	for _, s := range spans {
-		r.Resource.Attributes = attributesOf(s.Resource().Attributes())
 		name := s.InstrumentationScope().Name
-		i, known := byScope[name]
-		if !known {
-			i = len(r.ScopeSpans)
-			byScope[name] = i
-			r.ScopeSpans = append(r.ScopeSpans, scopeSpans{Scope: scope{name}})
-		}
-		r.ScopeSpans[i].Spans = append(r.ScopeSpans[i].Spans, spanOf(s))
+		origin, byScope[name] = s.Resource(), append(byScope[name], spanOf(s))
 	}
-	return request{[]resourceSpans{r}}
+	var scopes []object
+	for name, spans := range byScope {
+		scopes = append(scopes, object{"scope": object{"name": name}, "spans": spans})
+	}
+	return object{"resourceSpans": []object{{"resource": object{"attributes": attributesOf(origin.Attributes())}, "scopeSpans": scopes}}}
 }
 
 func spanOf(s sdk.ReadOnlySpan) span {
@@ -96,16 +78,16 @@ func kindOf(k trace.SpanKind) int {
 
 func attributesOf(all []attribute.KeyValue) (out []keyValue) {
 	for _, kv := range all {
-		var value map[string]any
+		var value object
 		switch kv.Value.Type() {
 		case attribute.BOOL:
-			value = map[string]any{"boolValue": kv.Value.AsBool()}
+			value = object{"boolValue": kv.Value.AsBool()}
 		case attribute.INT64:
-			value = map[string]any{"intValue": strconv.FormatInt(kv.Value.AsInt64(), 10)}
+			value = object{"intValue": strconv.FormatInt(kv.Value.AsInt64(), 10)}
 		case attribute.FLOAT64:
-			value = map[string]any{"doubleValue": kv.Value.AsFloat64()}
+			value = object{"doubleValue": kv.Value.AsFloat64()}
 		default: // lists too, which Stoker does not use
-			value = map[string]any{"stringValue": kv.Value.Emit()}
+			value = object{"stringValue": kv.Value.Emit()}
 		}
 		out = append(out, keyValue{string(kv.Key), value})
 	}

@@ -13,13 +13,15 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
+	"golang.org/x/time/rate"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 const (
@@ -35,10 +37,7 @@ const (
 // Start records the traces of a node and sends them to endpoint, a collector's base address; "" means the environment's. It gives
 // nil when neither names one: then there is nothing to record for. Shut the provider down, so that the last spans are sent.
 func Start(endpoint, node, version string, log *slog.Logger) (*sdk.TracerProvider, error) {
-	if endpoint == "" {
-		endpoint = os.Getenv(envEndpoint)
-	}
-	if endpoint == "" {
+	if endpoint = cmp.Or(endpoint, os.Getenv(envEndpoint)); endpoint == "" {
 		return nil, nil
 	}
 	headers, err := parseHeaders(os.Getenv(envHeaders))
@@ -52,7 +51,10 @@ func Start(endpoint, node, version string, log *slog.Logger) (*sdk.TracerProvide
 	if err != nil {
 		return nil, fmt.Errorf("traces: OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	otel.SetErrorHandler(&complaints{log: log})
+	seldom := rate.Sometimes{Interval: quietFor}
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+		seldom.Do(func() { log.Warn("traces are not recorded as they should be", "err", err) })
+	}))
 	to := &sender{url: strings.TrimRight(endpoint, "/") + "/v1/traces", headers: headers, http: &http.Client{Timeout: patience}}
 	return sdk.NewTracerProvider(sdk.WithBatcher(to), sdk.WithResource(about)), nil
 }
@@ -93,12 +95,7 @@ func (s *sender) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) erro
 	defer cancel()
 	for wait := firstWait; ; wait *= 2 {
 		after, err := s.post(ctx, body, len(spans))
-		if err == nil || after < 0 {
-			return err
-		}
-		select {
-		case <-time.After(max(after, wait)):
-		case <-ctx.Done():
+		if err == nil || after < 0 || !wake.After(ctx, max(after, wait)) {
 			return err
 		}
 	}
@@ -143,22 +140,4 @@ func (s *sender) post(ctx context.Context, body []byte, spans int) (after time.D
 func (s *sender) Shutdown(context.Context) error {
 	s.http.CloseIdleConnections()
 	return nil
-}
-
-// complaints hears what OpenTelemetry cannot do.
-type complaints struct {
-	log  *slog.Logger
-	mu   sync.Mutex
-	last time.Time
-}
-
-// Handle logs an error, not more often than quietFor.
-func (c *complaints) Handle(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.last) < quietFor {
-		return
-	}
-	c.last = time.Now()
-	c.log.Warn("traces are not recorded as they should be", "err", err)
 }

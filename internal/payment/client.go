@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 const (
@@ -102,10 +104,8 @@ func (c *Client) call(ctx context.Context, method, path, key, idem string, form 
 		if again, err = c.try(ctx, method, path, key, idem, form, out); !again {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wake.After(ctx, time.Second<<n/2) {
 			return errors.Join(err, ctx.Err())
-		case <-time.After(time.Second << n / 2):
 		}
 	}
 	return err

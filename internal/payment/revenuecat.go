@@ -85,10 +85,8 @@ func ReadRevenueCat(body []byte, sandbox bool) (Event, error) {
 		out.Unread = true
 		return out, nil
 	}
-	if fact.ID == "" {
-		out.Unread = true
-		return out, nil
+	if out.Unread = fact.ID == ""; !out.Unread {
+		out.Fact = &fact
 	}
-	out.Fact = &fact
 	return out, nil
 }

@@ -1,6 +1,7 @@
 package payment
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -88,9 +89,9 @@ type stripeObject struct {
 	AmountReceived  int64             `json:"amount_received"`
 	AmountRefunded  int64             `json:"amount_refunded"`
 
-	Subscription *subscriptionDetails `json:"subscription_details"` // until 2025
+	Subscription subscriptionDetails `json:"subscription_details"` // until 2025
 	Parent       struct {
-		Subscription *subscriptionDetails `json:"subscription_details"` // since
+		Subscription subscriptionDetails `json:"subscription_details"` // since
 	} `json:"parent"`
 	Lines struct {
 		Data []invoiceLine `json:"data"`
@@ -149,14 +150,14 @@ func ReadStripe(body []byte) (Event, error) {
 		if o.PaymentStatus == "unpaid" || o.Mode == "setup" {
 			return out, nil // async_payment_succeeded follows
 		}
-		fact.ID, fact.Paid, fact.Money = first(string(o.PaymentIntent), string(o.Invoice), o.ID), true, money(o.AmountTotal, o.Currency)
-		fact.User, fact.Product = first(o.ClientReference, o.Metadata[metaUser]), o.Metadata[metaProduct]
+		fact.ID, fact.Paid, fact.Money = cmp.Or(string(o.PaymentIntent), string(o.Invoice), o.ID), true, money(o.AmountTotal, o.Currency)
+		fact.User, fact.Product = cmp.Or(o.ClientReference, o.Metadata[metaUser]), o.Metadata[metaProduct]
 		fact.Quantity = o.quantity()
 		if o.Mode == "subscription" && o.Invoice != "" {
 			fact.ID = string(o.Invoice)
 		}
 	case "payment_intent.succeeded":
-		fact.ID, fact.Paid, fact.Money = first(string(o.Invoice), o.ID), true, money(o.AmountReceived, o.Currency)
+		fact.ID, fact.Paid, fact.Money = cmp.Or(string(o.Invoice), o.ID), true, money(o.AmountReceived, o.Currency)
 		fact.User, fact.Product, fact.Quantity = o.Metadata[metaUser], o.Metadata[metaProduct], o.quantity()
 	case "invoice.paid", "invoice.payment_succeeded":
 		fact.ID, fact.Paid, fact.Money = o.ID, true, money(o.AmountPaid, o.Currency)
@@ -167,7 +168,7 @@ func ReadStripe(body []byte) (Event, error) {
 			return out, nil
 		}
 	case "charge.refunded":
-		fact.ID = first(string(o.Invoice), string(o.PaymentIntent), o.ID)
+		fact.ID = cmp.Or(string(o.Invoice), string(o.PaymentIntent), o.ID)
 		fact.Refunded = whole
 		if o.Amount > 0 && o.AmountRefunded < o.Amount {
 			fact.Refunded = int64(float64(o.AmountRefunded) / float64(o.Amount) * fsm.Whole)
@@ -181,11 +182,9 @@ func ReadStripe(body []byte) (Event, error) {
 		out.Unread = !slices.ContainsFunc(stripeNeedless, func(kind string) bool { return strings.HasPrefix(e.Type, kind) })
 		return out, nil
 	}
-	if fact.ID == "" {
-		out.Unread = true
-		return out, nil
+	if out.Unread = fact.ID == ""; !out.Unread {
+		out.Fact = &fact
 	}
-	out.Fact = &fact
 	return out, nil
 }
 
@@ -199,20 +198,15 @@ var stripeNeedless = []string{
 
 // readInvoice reads whose an invoice is and for what: of several lines the one that lasts longest, since others settle a change of plan.
 func (o stripeObject) readInvoice(fact *fsm.BookPayment) {
-	all := []map[string]string{o.Metadata}
-	for _, s := range []*subscriptionDetails{o.Subscription, o.Parent.Subscription} {
-		if s != nil {
-			all = append(all, s.Metadata)
-		}
-	}
+	all := []map[string]string{o.Metadata, o.Subscription.Metadata, o.Parent.Subscription.Metadata}
 	for _, l := range o.Lines.Data {
 		all = append(all, l.Metadata)
 		if until := l.Period.End * int64(time.Second); until > fact.Until {
-			fact.Until, fact.Quantity, fact.Product = until, l.Quantity, first(string(l.Price), string(l.Pricing.Details.Price))
+			fact.Until, fact.Quantity, fact.Product = until, l.Quantity, cmp.Or(string(l.Price), string(l.Pricing.Details.Price))
 		}
 	}
 	for _, m := range all {
-		fact.User = first(fact.User, m[metaUser])
+		fact.User = cmp.Or(fact.User, m[metaUser])
 	}
 }
 
@@ -223,15 +217,6 @@ func (o stripeObject) quantity() int64 {
 		return 0
 	}
 	return n
-}
-
-func first(texts ...string) string {
-	for _, t := range texts {
-		if t != "" {
-			return t
-		}
-	}
-	return ""
 }
 
 // wholeMoney are currencies without a smaller unit; https://docs.stripe.com/currencies lists them.

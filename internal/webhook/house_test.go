@@ -19,6 +19,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -139,7 +140,7 @@ func (h *house) place(name string, until func(fsm.Hook) bool) fsm.Hook {
 	h.t.Helper()
 	changed := make(chan struct{}, 1)
 	n := h.nodes[len(h.nodes)-1]
-	n.Subscribe(func(fsm.Changes) { ring(changed) })
+	n.Subscribe(func(fsm.Changes) { wake.Signal(changed) })
 	limit := time.After(30 * time.Second)
 	for {
 		v := n.View()
@@ -180,7 +181,7 @@ func newInbox(t *testing.T) *inbox {
 			return
 		}
 		in.got = append(in.got, m)
-		ring(in.news)
+		wake.Signal(in.news)
 	})
 	return in
 }

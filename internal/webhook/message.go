@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/node"
@@ -103,11 +102,7 @@ func stamp(ns int64) string {
 
 func clip(text string, most int) string {
 	text = strings.ToValidUTF8(text, "")
-	for len(text) > most {
-		_, n := utf8.DecodeLastRuneInString(text)
-		text = text[:min(len(text)-n, most)]
-	}
-	return strings.ToValidUTF8(text, "")
+	return strings.ToValidUTF8(text[:min(len(text), most)], "")
 }
 
 // The headers of Standard Webhooks (https://www.standardwebhooks.com).
@@ -152,14 +147,6 @@ func Sign(keys [][]byte, id string, at time.Time, body []byte) string {
 	}
 	return strings.Join(signed, " ")
 }
-
-// badSecret is a secret that is there and cannot sign.
-type badSecret struct {
-	name string
-	why  error
-}
-
-func (b *badSecret) Error() string { return fmt.Sprintf("the secret %s: %v", b.name, b.why) }
 
 // isDefinite says whether a secret could not be opened whoever tries. A cluster that
 // is without a leader for a moment says nothing about it.

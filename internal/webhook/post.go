@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -29,12 +28,11 @@ type Poster struct {
 	agent   string
 	public  *http.Client
 	private *http.Client // for those that allow private addresses
-	now     func() time.Time
 }
 
 // NewPoster makes one that calls itself Stoker of a version.
 func NewPoster(version string) *Poster {
-	return &Poster{agent: "Stoker/" + version, public: newClient(false), private: newClient(true), now: time.Now}
+	return &Poster{agent: "Stoker/" + version, public: newClient(false), private: newClient(true)}
 }
 
 func newClient(allowPrivate bool) *http.Client {
@@ -68,8 +66,8 @@ type Target struct {
 
 // Post posts one message. Any 2xx is an arrival.
 func (p *Poster) Post(ctx context.Context, to Target, id string, body []byte) (o Outcome) {
-	began := p.now()
-	defer func() { o.Took = p.now().Sub(began) }()
+	began := time.Now()
+	defer func() { o.Took = time.Since(began) }()
 	if to.APIKey != "" {
 		body = slices.Concat([]byte(`{"input":`), body, []byte("}"))
 	}
@@ -104,7 +102,7 @@ func (p *Poster) Post(ctx context.Context, to Target, id string, body []byte) (o
 	case res.StatusCode >= 300 && res.StatusCode < 400:
 		return Outcome{Status: res.StatusCode, Error: fmt.Sprintf("answered %d; redirects are not followed", res.StatusCode)}
 	}
-	return Outcome{Status: res.StatusCode, Error: fmt.Sprintf("answered %d", res.StatusCode), After: retryAfter(res.Header.Get("Retry-After"), p.now())}
+	return Outcome{Status: res.StatusCode, Error: fmt.Sprintf("answered %d", res.StatusCode), After: retryAfter(res.Header.Get("Retry-After"), time.Now())}
 }
 
 // retryAfter reads either form of the header (RFC 9110, 10.2.3).
@@ -120,8 +118,7 @@ func retryAfter(text string, now time.Time) time.Duration {
 
 // short is an error in few words: without method and address, which everybody knows.
 func short(err error) string {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		var dial *net.OpError
 		switch {
 		case u.Timeout() && errors.As(u.Err, &dial) && dial.Op == "dial":
@@ -131,11 +128,7 @@ func short(err error) string {
 		}
 		err = u.Err
 	}
-	text := strings.ToValidUTF8(err.Error(), "")
-	if len(text) > maxError {
-		text = strings.ToValidUTF8(text[:maxError], "")
-	}
-	return text
+	return clip(err.Error(), maxError)
 }
 
 // special are networks that no endpoint on the internet is in, beside those that
@@ -170,12 +163,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 }
 
 func in(all []netip.Prefix, a netip.Addr) bool {
-	for _, p := range all {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // refuse says why nothing is posted to an address; nil: it is.

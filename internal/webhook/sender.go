@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -25,7 +27,6 @@ type Sender struct {
 	poster  *Poster
 	metrics *metrics
 	log     *slog.Logger
-	grace   time.Duration // that a POST under way has when this node leads no more
 
 	mu    sync.Mutex
 	lanes map[string]*lane // under way on this node
@@ -35,7 +36,7 @@ type Sender struct {
 // Start has a node's webhooks sent for as long as it runs.
 func Start(n *node.Node, version string, log *slog.Logger) *Sender {
 	s := &Sender{
-		node: n, poster: NewPoster(version), metrics: newMetrics(n), log: log, grace: 2 * time.Second,
+		node: n, poster: NewPoster(version), metrics: newMetrics(n), log: log,
 		lanes: map[string]*lane{}, again: make(chan struct{}, 1),
 	}
 	n.Subscribe(s.hear)
@@ -47,7 +48,7 @@ func Start(n *node.Node, version string, log *slog.Logger) *Sender {
 // hear is told of each applied batch; it must not block.
 func (s *Sender) hear(c fsm.Changes) {
 	if c.Settings || c.Restored {
-		ring(s.again)
+		wake.Signal(s.again)
 		s.metrics.show(s.node)
 	}
 	if !c.Told && !c.Hooks {
@@ -56,15 +57,7 @@ func (s *Sender) hear(c fsm.Changes) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.lanes {
-		ring(l.wake)
-	}
-}
-
-// ring sends a signal that is not lost and does not wait.
-func ring(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
+		wake.Signal(l.wake)
 	}
 }
 
@@ -85,10 +78,7 @@ func (s *Sender) lead(ctx context.Context, _ uint64) {
 		want := v.Settings().Webhooks
 		v.Close()
 		s.adjust(ctx, want)
-		select {
-		case <-s.again:
-		case <-ctx.Done():
-		}
+		wake.On(ctx, s.again)
 	}
 }
 
@@ -136,7 +126,7 @@ func (s *Sender) target(ctx context.Context, h fsm.Webhook) (to Target, definite
 		}
 		more, err := Keys(string(secret))
 		if err != nil {
-			return to, true, &badSecret{name, err}
+			return to, true, fmt.Errorf("the secret %s: %w", name, err)
 		}
 		to.Keys = append(to.Keys, more...)
 	}
@@ -152,7 +142,7 @@ func (s *Sender) Test(ctx context.Context, h fsm.Webhook, id string) (Outcome, e
 	if err != nil {
 		return Outcome{}, err
 	}
-	m := Message{ID: id, Type: "ping", At: stamp(s.poster.now().UnixNano())}
+	m := Message{ID: id, Type: "ping", At: stamp(time.Now().UnixNano())}
 	return s.poster.Post(ctx, to, id, m.encode()), nil
 }
 
@@ -165,6 +155,7 @@ const (
 	lazy       = time.Minute           // after which a place moves behind what nobody wanted
 	leastPause = time.Second           // after what could not be recorded; twice as long each time
 	patience   = 5 * time.Second       // of a record on its way into the log
+	grace      = 2 * time.Second       // that a POST under way has when this node leads no more
 )
 
 // lane is one webhook's way out.
@@ -208,25 +199,14 @@ func (l *lane) run() {
 			if l.ctx.Err() == nil {
 				l.log.Warn("what was posted could not be recorded and is posted again", "webhook", l.name, "err", err)
 			}
-			l.sleep(nil, pause) // the receiver must not pay for our trouble
+			wake.After(l.ctx, pause) // the receiver must not pay for our trouble
 			pause = min(2*pause, probe)
 			continue
 		case !more:
-			l.sleep(l.wake, probe)
-			l.sleep(nil, breath)
+			wake.Within(l.ctx, l.wake, probe)
+			wake.After(l.ctx, breath)
 		}
 		pause = leastPause
-	}
-}
-
-// sleep waits for a bell or for so long.
-func (l *lane) sleep(bell <-chan struct{}, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-bell:
-	case <-t.C:
-	case <-l.ctx.Done():
 	}
 }
 
@@ -293,15 +273,15 @@ func (l *lane) round() (more bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	if len(b.due)+len(b.fresh) > 0 {
+	if posts := slices.Concat(b.due, b.fresh); len(posts) > 0 {
 		to, definite, err := l.target(l.ctx, l.hook)
 		switch {
 		case definite: // one attempt speaks for all
-			b.fail(err)
+			posts[0].done, posts[0].Error = true, short(err)
 		case err != nil:
 			return false, err
 		default:
-			l.send(b, to)
+			l.send(posts, to)
 		}
 		if len(b.fresh) > 0 && b.hook.Streak >= fsm.DownAfter {
 			l.probed = time.Now()
@@ -314,13 +294,6 @@ func (l *lane) round() (more bool, err error) {
 	return b.more && !down, nil
 }
 
-// fail has the first post fail without an attempt.
-func (b batch) fail(why error) {
-	for _, p := range slices.Concat(b.due, b.fresh)[:1] {
-		p.done, p.Outcome = true, Outcome{Error: short(why)}
-	}
-}
-
 // alive: something arrived. Both entries that a round makes say so, in whichever
 // order they come: what failed is then not the receiver's being down.
 func (b batch) alive() bool {
@@ -329,29 +302,27 @@ func (b batch) alive() bool {
 
 // send posts a batch: those of one job in a row, others beside each other. Where
 // nothing arrives it stops before everything has failed.
-func (l *lane) send(b batch, to Target) {
+func (l *lane) send(posts []*post, to Target) {
 	// What is under way when the leadership ends has a moment left.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(l.ctx))
 	defer cancel()
-	defer context.AfterFunc(l.ctx, func() { time.AfterFunc(l.grace, cancel) })()
-	var rows [][]*post
-	row := map[string]int{}
-	for _, p := range slices.Concat(b.due, b.fresh) {
-		i, known := row[p.job]
-		if !known {
-			i = len(rows)
-			row[p.job] = i
-			rows = append(rows, nil)
-		}
-		rows[i] = append(rows[i], p)
+	defer context.AfterFunc(l.ctx, func() { time.AfterFunc(grace, cancel) })()
+	rows := map[string][]*post{}
+	for _, p := range posts {
+		rows[p.job] = append(rows[p.job], p)
 	}
-	var luck luck
+	var alive atomic.Bool
+	var tried atomic.Int32
 	var g errgroup.Group
 	g.SetLimit(inFlight)
-	for _, row := range rows {
+	for _, first := range posts {
+		row := rows[first.job]
+		if row[0] != first {
+			continue
+		}
 		g.Go(func() error {
 			for _, p := range row {
-				if l.ctx.Err() != nil || luck.out() {
+				if l.ctx.Err() != nil || tried.Load() >= fsm.DownAfter && !alive.Load() {
 					return nil
 				}
 				o := l.poster.Post(ctx, to, p.id, p.body)
@@ -359,7 +330,8 @@ func (l *lane) send(b batch, to Target) {
 					return nil // cut off: nobody knows
 				}
 				p.done, p.Outcome = true, o
-				luck.count(o.Arrived)
+				alive.CompareAndSwap(false, o.Arrived)
+				tried.Add(1)
 				l.metrics.count(l.name, o)
 			}
 			return nil
@@ -424,26 +396,11 @@ func (l *lane) advance(b batch) *fsm.AdvanceHook {
 // apply has the cluster do one of this room's commands.
 func (l *lane) apply(ctx context.Context, c fsm.Command[fsm.Hook]) error {
 	_, err := node.Apply(ctx, l.node, c, node.By("system"))
-	var r *fsm.Refusal
-	if errors.As(err, &r) && r.Code == fsm.NotFound {
+	if r, ok := errors.AsType[*fsm.Refusal](err); ok && r.Code == fsm.NotFound {
 		return nil // the webhook was taken out of the settings
 	}
 	return err
 }
-
-// luck says when a batch is out of it: nothing has arrived, and enough has failed
-// that the webhook counts as down.
-type luck struct{ arrived, failed atomic.Int32 }
-
-func (l *luck) count(arrived bool) {
-	if arrived {
-		l.arrived.Add(1)
-	} else {
-		l.failed.Add(1)
-	}
-}
-
-func (l *luck) out() bool { return l.arrived.Load() == 0 && l.failed.Load() >= fsm.DownAfter }
 
 // metrics count what this node posts, and show where the webhooks stand, which is
 // the same on each node.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // A worker of a serverless GPU service does not poll, it is woken. So a webhook is told while work waits that nobody takes. That is no
@@ -40,7 +41,7 @@ func (l *lane) callWorkers() {
 				l.log.Warn("workers could not be called for work that waits", "webhook", l.name, "preset", m.Preset, "err", o.Error)
 			}
 		}
-		l.sleep(nil, waitsAfter/2)
+		wake.After(l.ctx, waitsAfter/2)
 	}
 }
 
