@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
-	"github.com/akfldk1028/stoker/internal/objects"
 )
 
 func TestJob_FromUploadToDownload(t *testing.T) {
@@ -192,10 +191,11 @@ func TestUpload_WhatIsRefused(t *testing.T) {
 	p := h.signUp("free")
 	id, a := p.newJob(1)
 	url := a.Data["presigned_urls"].([]any)[0].(map[string]any)["url"].(string)
-	expired, err := h.server.cfg.Objects.Presign(objects.Ask{
-		Method: "PUT", Base: h.base, Key: "inputs/" + p.id + "/" + id + "/0.jpg",
-		Expires: time.Minute, At: time.Now().Add(-time.Hour),
-	})
+	signer, err := h.server.cfg.Objects.SignerAt(h.base, time.Now().Add(-time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	expired, err := signer.URL("PUT", "inputs/"+p.id+"/"+id+"/0.jpg", time.Minute, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

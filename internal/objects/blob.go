@@ -15,6 +15,7 @@ import (
 	"image/png"
 	"io"
 	"io/fs"
+	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -54,15 +55,11 @@ func blobOf(f fsm.File) Blob { return NameBlob(f.Bucket, f.Key, f.Upload) }
 // ParseBlob takes a name from another node; it trusts it no more than a
 // client's, since it becomes a path.
 func ParseBlob(name string) (Blob, bool) {
-	hash, upload, ok := strings.Cut(name, "-")
-	if !ok || len(hash) != 2*sha256.Size || !only(hash, "0123456789abcdef") {
+	hash, upload, _ := strings.Cut(name, "-")
+	if len(hash) != 2*sha256.Size || !only(hash, "0123456789abcdef") {
 		return "", false
 	}
-	return Blob(name), validUpload(upload)
-}
-
-func validUpload(upload string) bool {
-	return upload != "" && len(upload) <= 64 && only(upload, "abcdefghijklmnopqrstuvwxyz0123456789")
+	return Blob(name), upload != "" && len(upload) <= 64 && only(upload, "abcdefghijklmnopqrstuvwxyz0123456789")
 }
 
 func only(s, alphabet string) bool { return strings.Trim(s, alphabet) == "" }
@@ -77,10 +74,8 @@ type Disk struct {
 	free    func(dir string) (int64, error) // bytes that are free now
 	most    int64                           // bytes that blobs may take; 0: what the disk has
 	used    atomic.Int64                    // bytes that they take, since the last count about
-
-	mu      sync.Mutex
-	durable map[string]bool // folders whose own names are synced
-	flying  map[Blob]int    // that are not to be collected, see hold
+	durable sync.Map                        // folders whose own names are synced
+	flying  sync.Map                        // blobs that are not to be collected, see hold
 }
 
 // drafts is the folder of files that are not blobs yet. It is on the same
@@ -94,7 +89,7 @@ const (
 // process left unfinished. Uploads are refused with ErrFull when they would
 // leave less than reserve bytes free.
 func OpenDisk(dir string, reserve int64) (*Disk, error) {
-	d := &Disk{dir: dir, reserve: reserve, free: freeBytes, durable: make(map[string]bool), flying: make(map[Blob]int)}
+	d := &Disk{dir: dir, reserve: reserve, free: freeBytes}
 	if err := os.MkdirAll(filepath.Join(dir, drafts), 0o700); err != nil {
 		return nil, fmt.Errorf("objects: %w", err)
 	}
@@ -115,7 +110,7 @@ func OpenDisk(dir string, reserve int64) (*Disk, error) {
 
 // Open opens a blob for reading; fs.ErrNotExist when this node has none.
 func (d *Disk) Open(b Blob) (*os.File, int64, error) {
-	f, err := os.Open(filepath.Join(d.dir, b.path()))
+	f, err := OpenBlob(d.dir, b)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -157,10 +152,7 @@ func (d *Disk) room(size int64) error {
 // durable, which this process fills after the sync, saves the work.
 func (d *Disk) folder(b Blob) (string, error) {
 	inner := filepath.Dir(filepath.Join(d.dir, b.path()))
-	d.mu.Lock()
-	done := d.durable[inner]
-	d.mu.Unlock()
-	if done {
+	if _, done := d.durable.Load(inner); done {
 		return inner, nil
 	}
 	if err := os.MkdirAll(inner, 0o700); err != nil {
@@ -169,17 +161,8 @@ func (d *Disk) folder(b Blob) (string, error) {
 	if err := errors.Join(syncDir(filepath.Dir(inner)), syncDir(d.dir)); err != nil {
 		return "", err
 	}
-	d.mu.Lock()
-	d.durable[inner] = true
-	d.mu.Unlock()
+	d.durable.Store(inner, true)
 	return inner, nil
-}
-
-// forget has the folder of a blob made anew: somebody has deleted it.
-func (d *Disk) forget(b Blob) {
-	d.mu.Lock()
-	delete(d.durable, filepath.Dir(filepath.Join(d.dir, b.path())))
-	d.mu.Unlock()
 }
 
 // full turns "no space" into ErrFull and wraps the rest.
@@ -307,7 +290,7 @@ func (w *Draft) Commit(b Blob) error {
 	}
 	err = os.Link(w.file.Name(), filepath.Join(dir, string(b)))
 	if errors.Is(err, fs.ErrNotExist) { // somebody has deleted the folder
-		w.disk.forget(b)
+		w.disk.durable.Delete(dir)
 		if dir, err = w.disk.folder(b); err == nil {
 			err = os.Link(w.file.Name(), filepath.Join(dir, string(b)))
 		}
@@ -391,19 +374,16 @@ func (f *follower) Close() error {
 // node or another. It reads all of it before it gives out the first byte: whoever
 // has begun to write an archive cannot take anything back. The object is one blob: of
 // what came in parts it is one of Pieces.
-func (s *Store) Whole(o fsm.Object) (io.ReadCloser, error) {
+func (s *Store) Whole(o fsm.Object) (*os.File, error) {
 	b := BlobOf(o)
-	f, _, err := s.disk.Open(b)
+	f, _, err := OpenIntact(s.disk.dir, b, o.SHA256)
 	if err == nil {
-		sum := sha256.New()
-		if _, err = io.Copy(sum, f); err == nil && string(sum.Sum(nil)) == string(o.SHA256) {
-			_, err = f.Seek(0, io.SeekStart)
-			return f, err
-		}
-		_ = f.Close()
-		s.tender.rotten(o, b, cmp.Or(err, errDamaged))
+		return f, nil
 	}
-	r, err := s.fetch(b, o, o, 0, o.Size)
+	if errors.Is(err, errDamaged) {
+		s.tender.rotten(o, b, err)
+	}
+	r, err := s.fetch(o, o, 0, o.Size, s.peers.holders(b, o))
 	if err != nil {
 		return nil, err
 	}
@@ -414,10 +394,7 @@ func (s *Store) Whole(o fsm.Object) (io.ReadCloser, error) {
 		return nil, full(err)
 	}
 	if err = os.Remove(spool.Name()); err == nil {
-		_, err = io.Copy(spool, r)
-	}
-	if err == nil {
-		_, err = spool.Seek(0, io.SeekStart)
+		_, err = io.Copy(io.NewOffsetWriter(spool, 0), r) // the file stays at its beginning
 	}
 	if err != nil {
 		_ = spool.Close()
@@ -428,6 +405,31 @@ func (s *Store) Whole(o fsm.Object) (io.ReadCloser, error) {
 
 // OpenBlob opens a blob in the folder of a node that need not run.
 func OpenBlob(dir string, b Blob) (*os.File, error) { return os.Open(filepath.Join(dir, b.path())) }
+
+// OpenIntact is OpenBlob for a blob that has this SHA-256. It returns the size, too.
+func OpenIntact(dir string, b Blob, sum []byte) (*os.File, int64, error) {
+	f, err := OpenBlob(dir, b)
+	if err != nil {
+		return nil, 0, err
+	}
+	size, err := verify(io.NewSectionReader(f, 0, math.MaxInt64), sum)
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil
+}
+
+// verify reads a copy to its end. One that cannot be read, or has another SHA-256, is errDamaged.
+func verify(r io.Reader, sum []byte) (int64, error) {
+	h := sha256.New()
+	buf := buffers.Get().(*buffer)
+	defer buffers.Put(buf)
+	n, err := io.CopyBuffer(h, r, buf[:])
+	if err != nil || !bytes.Equal(h.Sum(nil), sum) {
+		return n, errors.Join(errDamaged, err)
+	}
+	return n, nil
+}
 
 // What a picture's kind is found by.
 const (
@@ -520,10 +522,8 @@ func rare(head []byte) string {
 // flawOf judges a decoded header. A variant that this decoder does not know is
 // no flaw: the worker's may.
 func flawOf(c image.Config, err error) string {
-	var newJPEG jpeg.UnsupportedError
-	var newPNG png.UnsupportedError
 	switch {
-	case errors.As(err, &newJPEG), errors.As(err, &newPNG):
+	case errors.As(err, new(jpeg.UnsupportedError)), errors.As(err, new(png.UnsupportedError)):
 		return ""
 	case err != nil:
 		return "its header is broken"
@@ -559,14 +559,4 @@ func heif(head []byte) string {
 		}
 	}
 	return ""
-}
-
-// Kind sniffs what was written. The bytes come back from the page cache, so that
-// an upload under way holds no more memory for it.
-func (w *Draft) Kind() (Sight, error) {
-	s, err := Sniff(io.NewSectionReader(w.file, 0, w.size))
-	if err != nil {
-		return s, fmt.Errorf("objects: read an upload back: %w", err)
-	}
-	return s, nil
 }

@@ -1,7 +1,7 @@
 package objects
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -42,21 +42,15 @@ type peers struct {
 // order lists members, those that failed lately last. Which of the good ones is
 // first depends on the blob, so that copies spread evenly.
 func (p *peers) order(b Blob, members []string) []string {
-	members = slices.Clone(members)
-	slices.Sort(members)
+	members = slices.Sorted(slices.Values(members))
 	if n := len(members); n > 1 {
 		turn := int(b[0]) % n
 		members = append(members[turn:n:n], members[:turn]...)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	bad := func(m string) int {
-		if at, ok := p.failed[m]; ok && time.Since(at) < distrust {
-			return 1
-		}
-		return 0
-	}
-	sort.SliceStable(members, func(i, j int) bool { return bad(members[i]) < bad(members[j]) })
+	bad := func(i int) bool { return time.Since(p.failed[members[i]]) < distrust }
+	sort.SliceStable(members, func(i, j int) bool { return !bad(i) && bad(j) })
 	return members
 }
 
@@ -74,9 +68,9 @@ func (p *peers) note(member string, err error) {
 	}
 }
 
-// do sends a request about a blob and turns all but a 2xx into an error.
-func (p *peers) do(ctx context.Context, member, method string, b Blob, body io.ReadCloser, prepare func(*http.Request)) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+member+blobPath+string(b), body)
+// do sends a member a request and turns all but a 2xx into an error.
+func (p *peers) do(ctx context.Context, member, method, path string, body io.Reader, prepare func(*http.Request)) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+member+path, body)
 	if err != nil {
 		return nil, err
 	}
@@ -95,45 +89,25 @@ func (p *peers) do(ctx context.Context, member, method string, b Blob, body io.R
 	if resp.StatusCode == http.StatusInsufficientStorage {
 		return nil, ErrFull
 	}
-	return nil, &declined{resp.StatusCode, resp.Status, strings.TrimSpace(string(said))}
+	return nil, &declined{resp.StatusCode, resp.Status + ": " + strings.TrimSpace(string(said))}
+}
+
+// tell is do for a request whose answer has no body.
+func (p *peers) tell(ctx context.Context, member, method, path string, body io.Reader, prepare func(*http.Request)) error {
+	resp, err := p.do(ctx, member, method, path, body, prepare)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }
 
 // declined is an answer that is not the wanted one: the member is well.
 type declined struct {
-	code         int
-	status, said string
+	status int
+	said   string
 }
 
-// errAbsent is a member's answer that it has no such blob.
-var errAbsent = errors.New("objects: no such blob there")
-
-// Is says what kind of answer it is.
-func (d *declined) Is(kind error) bool { return kind == errAbsent && d.code == http.StatusNotFound }
-
-func (d *declined) Error() string { return d.status + ": " + d.said }
-
-// copyTo puts the blob on one member; nil means that it is durable there.
-func (p *peers) copyTo(ctx context.Context, member string, w *Draft, b Blob, size int64) error {
-	body := w.Follow()
-	defer body.Close()
-	resp, err := p.do(ctx, member, http.MethodPut, b, body, func(req *http.Request) {
-		req.ContentLength = size + trailerSize
-	})
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
-}
-
-// discard removes a copy that was never recorded. It is only a courtesy: what
-// stays is an unreferenced file, which collection finds.
-func (p *peers) discard(ctx context.Context, member string, b Blob) error {
-	resp, err := p.do(ctx, member, http.MethodDelete, b, nil, nil)
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
-}
+func (d *declined) Error() string { return d.said }
 
 // delivery is a blob on its way to another member while it still comes in, so
 // that two copies take the time of one.
@@ -154,7 +128,9 @@ func (p *peers) deliver(ctx context.Context, w *Draft, b Blob, size int64) *deli
 	go func() {
 		defer close(d.done)
 		d.member, d.err = p.race(ctx, d.sealed, p.order(b, p.others()), func(ctx context.Context, member string) error {
-			return p.copyTo(ctx, member, w, b, size)
+			body := w.Follow()
+			defer body.Close()
+			return p.tell(ctx, member, http.MethodPut, blobPath+string(b), body, func(req *http.Request) { req.ContentLength = size + trailerSize })
 		})
 	}()
 	return d
@@ -289,29 +265,15 @@ func (s blobServer) take(b Blob, r *http.Request) error {
 		return fail(BadDigest, "the copy is not what was sent")
 	}
 	w.Seal()
-	err = w.Commit(b)
-	if errors.Is(err, errExists) {
-		return s.same(b, trailer[:])
+	if err := w.Commit(b); !errors.Is(err, errExists) {
+		return err
 	}
-	return err
-}
-
-// same accepts a copy that is here already: an answer was lost and the sender
-// tries again.
-func (s blobServer) same(b Blob, want []byte) error {
-	f, _, err := s.disk.Open(b)
+	// The same copy may be here already: an answer was lost and the sender tries again.
+	f, _, err := OpenIntact(s.disk.dir, b, trailer[:])
 	if err != nil {
-		return err
+		return fail(BadDigest, "another blob has this name: %v", err)
 	}
-	defer f.Close()
-	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return err
-	}
-	if !bytes.Equal(h.Sum(nil), want) {
-		return fail(BadDigest, "another blob has this name")
-	}
-	return nil
+	return f.Close()
 }
 
 const (
@@ -326,12 +288,11 @@ var errNoCopy = errors.New("objects: no node has a good copy")
 type pulls struct {
 	mu    sync.Mutex
 	known map[fsm.ObjectRef]int // tries
-	queue []fsm.ObjectRef
-	bell  chan struct{}
+	queue chan *fsm.ObjectRef   // has room for all that are known, so no send blocks
 }
 
 func newPulls() *pulls {
-	return &pulls{known: map[fsm.ObjectRef]int{}, bell: make(chan struct{}, 1)}
+	return &pulls{known: map[fsm.ObjectRef]int{}, queue: make(chan *fsm.ObjectRef, pullsCap)}
 }
 
 // add notes a record; false when there is no room.
@@ -345,35 +306,8 @@ func (p *pulls) add(ref fsm.ObjectRef) bool {
 		return false
 	}
 	p.known[ref] = 0
-	p.push(ref)
+	p.queue <- &ref
 	return true
-}
-
-func (p *pulls) push(ref fsm.ObjectRef) {
-	p.queue = append(p.queue, ref)
-	ring(p.bell)
-}
-
-// take gives the next one, when there is one.
-func (p *pulls) take(ctx context.Context) (fsm.ObjectRef, error) {
-	for {
-		p.mu.Lock()
-		if len(p.queue) > 0 {
-			ref := p.queue[0]
-			p.queue = p.queue[1:]
-			if len(p.queue) > 0 {
-				ring(p.bell) // for the next puller
-			}
-			p.mu.Unlock()
-			return ref, nil
-		}
-		p.mu.Unlock()
-		select {
-		case <-p.bell:
-		case <-ctx.Done():
-			return fsm.ObjectRef{}, ctx.Err()
-		}
-	}
 }
 
 // end is done with a record, or has it tried again after a while.
@@ -387,12 +321,7 @@ func (p *pulls) end(ref fsm.ObjectRef, again bool) {
 	tries := p.known[ref]
 	p.known[ref] = tries + 1
 	rest := min(time.Second<<min(tries, 10), pullsRest)
-	rest += time.Duration(rand.Int64N(int64(rest) / 4))
-	time.AfterFunc(rest, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.push(ref)
-	})
+	time.AfterFunc(rest+rand.N(rest/4), func() { p.queue <- &ref })
 }
 
 func (p *pulls) pending() int {
@@ -404,19 +333,20 @@ func (p *pulls) pending() int {
 // puller gets one record's files after the other.
 func (t *tender) puller(ctx context.Context) {
 	for {
-		ref, err := t.pulls.take(ctx)
-		if err != nil {
+		var ref fsm.ObjectRef
+		select {
+		case next := <-t.pulls.queue:
+			ref = *next
+		case <-ctx.Done():
 			return
 		}
-		v := t.store.node.View()
-		o, ok := v.Record(ref)
-		v.Close()
+		o, _, ok := t.record(ref)
 		if !ok {
 			t.found(ref)
 			t.pulls.end(ref, false)
 			continue
 		}
-		err = t.get(ctx, o)
+		err := t.get(ctx, o)
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -437,8 +367,8 @@ func (t *tender) puller(ctx context.Context) {
 
 // get pulls what this node lacks of a record.
 func (t *tender) get(ctx context.Context, o fsm.Object) error {
-	for _, f := range o.Files() {
-		b := blobOf(f)
+	for _, f := range o.Pieces() {
+		b := BlobOf(f)
 		if t.store.disk.Has(b, f.Size) {
 			continue
 		}
@@ -451,12 +381,13 @@ func (t *tender) get(ctx context.Context, o fsm.Object) error {
 }
 
 // fetch asks members for a file until one has given the right bytes.
-func (t *tender) fetch(ctx context.Context, o fsm.Object, f fsm.File, b Blob) error {
-	others := t.store.others()
+func (t *tender) fetch(ctx context.Context, o, f fsm.Object, b Blob) error {
+	others := t.store.peers.holders(b, o)
 	without := 0
 	errs := []error{}
-	for _, m := range t.store.peers.byLikelihood(b, o.Nodes, others) {
+	for _, m := range others {
 		err := t.copyFrom(ctx, m, o, f, b)
+		answer, _ := errors.AsType[*declined](err)
 		switch {
 		case err == nil:
 			t.store.metrics.pulled.Inc()
@@ -464,7 +395,7 @@ func (t *tender) fetch(ctx context.Context, o fsm.Object, f fsm.File, b Blob) er
 			return nil
 		case ctx.Err() != nil, errors.Is(err, ErrFull):
 			return err
-		case errors.Is(err, errDamaged), errors.Is(err, errAbsent):
+		case errors.Is(err, errDamaged), answer != nil && answer.status == http.StatusNotFound:
 			without++
 		}
 		errs = append(errs, err)
@@ -477,24 +408,19 @@ func (t *tender) fetch(ctx context.Context, o fsm.Object, f fsm.File, b Blob) er
 
 // copyFrom pulls a file from one member. It becomes a blob only when its bytes
 // are those of the record.
-func (t *tender) copyFrom(ctx context.Context, member string, o fsm.Object, f fsm.File, b Blob) error {
+func (t *tender) copyFrom(ctx context.Context, member string, o, f fsm.Object, b Blob) error {
 	w, err := t.store.disk.Create(f.Size, f.Size)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	if f.Size > 0 {
-		r, err := t.store.peers.fetchFrom(b, f.Size, f.SHA256, 0, f.Size, []string{member}, func(string) { go t.suspect(member, o) })
-		if err != nil {
-			return err
-		}
-		defer r.Close()
-		if err := copyExactly(w, paced{ctx, r, t.pull}, f.Size); err != nil {
-			if errors.Is(context.Cause(ctx), context.Canceled) {
-				return ctx.Err()
-			}
-			return errors.Join(err, r.(*fetched).failure())
-		}
+	r, err := t.store.fetch(o, f, 0, f.Size, []string{member})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if err := copyExactly(w, paced{ctx, r, t.pull}, f.Size); err != nil {
+		return cmp.Or(ctx.Err(), errors.Join(append(r.errs, err)...))
 	}
 	if sums := w.Sums(); string(sums.SHA256[:]) != string(f.SHA256) {
 		return fmt.Errorf("%w: %s on %s", errDamaged, b, member)
@@ -532,12 +458,9 @@ func (t *tender) lament(ctx context.Context, o fsm.Object) {
 	_, ok := v.Record(o.Ref())
 	v.Close()
 	t.mu.Lock()
-	_, said := t.gone[o.Ref()]
-	if ok && !said {
+	defer t.mu.Unlock()
+	if _, said := t.gone[o.Ref()]; ok && !said {
 		t.gone[o.Ref()] = o.Key
-	}
-	t.mu.Unlock()
-	if ok && !said {
 		t.store.cfg.Log.Error("no node has a good copy of an object; what is left of it is in the folder `rotten` beside the blobs, or in a backup", "key", o.Key, "blob", string(BlobOf(o)))
 	}
 }
@@ -549,10 +472,11 @@ func (t *tender) found(ref fsm.ObjectRef) {
 	t.mu.Unlock()
 }
 
-// byLikelihood lists members, those first that are recorded to hold the blob; who
+// holders lists the other members, those first that are recorded to hold the blob; who
 // is not in the record may have a copy by now.
-func (p *peers) byLikelihood(b Blob, recorded, others []string) []string {
-	holders := slices.DeleteFunc(slices.Clone(recorded), func(m string) bool { return !slices.Contains(others, m) })
-	rest := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return slices.Contains(holders, m) })
-	return append(p.order(b, holders), p.order(b, rest)...)
+func (p *peers) holders(b Blob, o fsm.Object) []string {
+	others := p.others()
+	recorded := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return !slices.Contains(o.Nodes, m) })
+	rest := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return slices.Contains(recorded, m) })
+	return append(p.order(b, recorded), p.order(b, rest)...)
 }

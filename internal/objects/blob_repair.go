@@ -6,19 +6,17 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -32,17 +30,11 @@ type Pace struct {
 }
 
 func (p Pace) withDefaults() Pace {
-	for _, d := range []struct {
-		is *time.Duration
-		or time.Duration
-	}{{&p.Walk, 10 * time.Minute}, {&p.Grace, time.Hour}, {&p.Scrub, 7 * 24 * time.Hour}, {&p.Tell, 500 * time.Millisecond}} {
-		if *d.is == 0 {
-			*d.is = d.or
-		}
-	}
-	if p.Pull == 0 {
-		p.Pull = 32 << 20
-	}
+	p.Walk = cmp.Or(p.Walk, 10*time.Minute)
+	p.Grace = cmp.Or(p.Grace, time.Hour)
+	p.Scrub = cmp.Or(p.Scrub, 7*24*time.Hour)
+	p.Pull = cmp.Or(p.Pull, 32<<20)
+	p.Tell = cmp.Or(p.Tell, 500*time.Millisecond)
 	return p
 }
 
@@ -74,8 +66,6 @@ type tender struct {
 	status DiskStatus
 	gone   map[fsm.ObjectRef]string // records of which no node has a good copy, by key
 	around map[string]DiskStatus    // the other members, as they last said
-
-	bytes atomic.Int64 // of this node's blobs at the last walk
 }
 
 func newTender(s *Store) *tender {
@@ -99,24 +89,24 @@ func (t *tender) start() {
 	}
 }
 
-// ring sends a signal that is not lost and does not wait.
-func ring(bell chan struct{}) {
-	select {
-	case bell <- struct{}{}:
-	default:
-	}
+// record looks a record up in this node's state, and how many nodes are to hold it.
+func (t *tender) record(ref fsm.ObjectRef) (o fsm.Object, replicas int, ok bool) {
+	v := t.store.node.View()
+	defer v.Close()
+	o, ok = v.Record(ref)
+	return o, v.Replicas(), ok
 }
 
 // hear is told of each applied batch; it must not block.
 func (t *tender) hear(c fsm.Changes) {
 	if c.Restored || c.Members || c.Settings { // there may have to be more copies
-		ring(t.again)
+		wake.Signal(t.again)
 	}
 	for _, ref := range c.Objects {
 		select {
 		case t.fresh <- ref:
 		default:
-			ring(t.again)
+			wake.Signal(t.again)
 			return
 		}
 	}
@@ -127,12 +117,8 @@ func (t *tender) look(ctx context.Context) {
 	for {
 		select {
 		case ref := <-t.fresh:
-			v := t.store.node.View()
-			o, ok := v.Record(ref)
-			replicas := v.Replicas()
-			v.Close()
-			if ok && !t.consider(o, t.store.seats(), replicas) {
-				ring(t.again) // the queue is full: the walk waits for room
+			if o, replicas, ok := t.record(ref); ok && !t.consider(o, t.store.seats(), replicas) {
+				wake.Signal(t.again) // the queue is full: the walk waits for room
 			}
 		case <-ctx.Done():
 			return
@@ -142,30 +128,21 @@ func (t *tender) look(ctx context.Context) {
 
 // walk looks at all records now and then, and after it for files without one.
 func (t *tender) walk(ctx context.Context) {
-	for {
-		if t.walkOnce(ctx) != nil {
-			return
-		}
+	for t.walkOnce(ctx) {
 		t.collect(ctx)
 		if t.store.cfg.walked != nil {
 			t.store.cfg.walked()
 		}
-		select {
-		case <-t.again:
-			// Not hot, however often members come and go.
-			if pause(ctx, min(t.pace.Walk, time.Second)) != nil {
-				return
-			}
-		case <-time.After(t.pace.Walk):
-		case <-ctx.Done():
-			return
-		}
+		rest := min(t.pace.Walk, time.Second) // not hot, however often members come and go
+		wake.Within(ctx, t.again, t.pace.Walk-rest)
+		wake.After(ctx, rest)
 	}
 }
 
-func (t *tender) walkOnce(ctx context.Context) error {
+// walkOnce reports whether it came to the end.
+func (t *tender) walkOnce(ctx context.Context) bool {
 	var walk fsm.ObjectWalk
-	for {
+	for ; ctx.Err() == nil; wake.After(ctx, time.Millisecond) {
 		v := t.store.node.View()
 		step, replicas := walk.Step(v, walkStep), v.Replicas()
 		v.Close()
@@ -173,29 +150,16 @@ func (t *tender) walkOnce(ctx context.Context) error {
 			t.mu.Lock()
 			t.status.Walked = time.Now()
 			t.mu.Unlock()
-			return ctx.Err()
+			return true
 		}
 		seats := t.store.seats()
 		for _, o := range step {
-			for !t.consider(o, seats, replicas) {
-				if err := pause(ctx, time.Second); err != nil { // until the pullers have made room
-					return err
-				}
+			for ctx.Err() == nil && !t.consider(o, seats, replicas) {
+				wake.After(ctx, time.Second) // until the pullers have made room
 			}
 		}
-		if err := pause(ctx, time.Millisecond); err != nil {
-			return err
-		}
 	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return false
 }
 
 // consider holds a record against this node's disk. It gives false when there is
@@ -224,20 +188,17 @@ func due(o fsm.Object, self string, seats []string, replicas int) bool {
 	if replicas <= 0 {
 		replicas = min(fullDefault, len(seats))
 	}
-	var without []string
-	for _, id := range seats {
-		if o.Holds(id) {
-			replicas--
-		} else {
-			without = append(without, id)
-		}
-	}
 	rank := func(id string) string {
 		sum := sha256.Sum256([]byte(id + "/" + o.Upload))
 		return string(sum[:])
 	}
-	slices.SortFunc(without, func(a, b string) int { return strings.Compare(rank(a), rank(b)) })
-	return slices.Contains(without[:max(0, min(replicas, len(without)))], self)
+	own := rank(self)
+	for _, id := range seats {
+		if o.Holds(id) || rank(id) < own { // it has a copy, or gets one before this node
+			replicas--
+		}
+	}
+	return replicas > 0 && !o.Holds(self)
 }
 
 // missing is told of a record whose file a reader did not find here.
@@ -270,7 +231,7 @@ func (w *words) say(ref fsm.ObjectRef, held bool) {
 	w.mu.Lock()
 	w.said[ref] = held
 	w.mu.Unlock()
-	ring(w.bell)
+	wake.Signal(w.bell)
 }
 
 // wordsOnce is how many records one command speaks of.
@@ -282,7 +243,7 @@ func (w *words) take() (held, lost []fsm.ObjectRef) {
 	defer w.mu.Unlock()
 	for ref, is := range w.said {
 		if len(held)+len(lost) == wordsOnce {
-			ring(w.bell)
+			wake.Signal(w.bell)
 			break
 		}
 		delete(w.said, ref)
@@ -298,15 +259,7 @@ func (w *words) take() (held, lost []fsm.ObjectRef) {
 // tell says it, many records in a command and a few commands a second at most.
 // What cannot be said now, the next walk finds again.
 func (t *tender) tell(ctx context.Context) {
-	for {
-		select {
-		case <-t.words.bell:
-		case <-ctx.Done():
-			return
-		}
-		if pause(ctx, t.pace.Tell) != nil {
-			return
-		}
+	for wake.On(ctx, t.words.bell) && wake.After(ctx, t.pace.Tell) {
 		v := t.store.node.View()
 		able := v.Level() >= fsm.HoldersLevel
 		v.Close()
@@ -317,10 +270,8 @@ func (t *tender) tell(ctx context.Context) {
 		c := fsm.SetHolder{Node: t.store.node.ID(), Held: held, Lost: lost}
 		if _, err := node.Apply(ctx, t.store.node, c, node.By("system")); err != nil && ctx.Err() == nil {
 			t.store.cfg.Log.Warn("what this node holds could not be recorded; it is tried again", "held", len(held), "lost", len(lost), "err", err)
-			ring(t.again)
-			if pause(ctx, 5*time.Second) != nil {
-				return
-			}
+			wake.Signal(t.again)
+			wake.After(ctx, 5*time.Second)
 		}
 	}
 }
@@ -354,10 +305,7 @@ func (s *Store) Status() DiskStatus {
 	out.Lost = len(t.gone)
 	out.LostKeys = slices.Sorted(maps.Values(t.gone))
 	t.mu.Unlock()
-	out.LostKeys = slices.Clip(out.LostKeys[:min(len(out.LostKeys), lostShown)])
-	if out.LostKeys == nil {
-		out.LostKeys = []string{}
-	}
+	out.LostKeys = append([]string{}, out.LostKeys[:min(out.Lost, lostShown)]...) // never null
 	out.ID, out.Missing, out.Rotten, out.Limit = s.node.ID(), t.pulls.pending(), s.disk.asides(), s.cfg.MaxBytes
 	out.Free, out.Room = s.disk.space()
 	return out
@@ -376,52 +324,31 @@ func (d *Disk) space() (free, room int64) {
 	return free, max(0, room)
 }
 
-// diskPath is where members tell and ask each other about their blobs as a whole.
-const diskPath = "/blobs/"
-
+// Where members tell and ask each other about their blobs as a whole.
 const (
-	askStatus  = "status"
-	askScrub   = "scrub"
-	askSuspect = "suspect"
+	statusPath  = "/blobs/status"
+	scrubPath   = "/blobs/scrub"
+	suspectPath = "/blobs/suspect"
 )
 
-func (s *Store) serveMember(w http.ResponseWriter, r *http.Request) {
-	switch what := r.URL.Path[len(diskPath):]; {
-	case what == askStatus && r.Method == http.MethodGet:
-		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(s.Status())
-	case what == askScrub && r.Method == http.MethodPost:
-		ring(s.tender.scrub)
-		w.WriteHeader(http.StatusNoContent)
-	case what == askSuspect && r.Method == http.MethodPost:
-		var ref fsm.ObjectRef
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<14)).Decode(&ref); err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		s.tender.doubt(r.Context(), ref)
-		w.WriteHeader(http.StatusNoContent)
-	default:
-		http.NotFound(w, r)
-	}
+func (s *Store) serveStatus(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(s.Status())
 }
 
-// ask sends a member a question about its blobs as a whole.
-func (s *Store) ask(ctx context.Context, member, method, what string, body []byte) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+member+diskPath+what, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
+func (s *Store) serveScrub(w http.ResponseWriter, _ *http.Request) {
+	wake.Signal(s.tender.scrub)
+	w.WriteHeader(http.StatusNoContent)
+}
+
+func (s *Store) serveSuspect(w http.ResponseWriter, r *http.Request) {
+	var ref fsm.ObjectRef
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<14)).Decode(&ref); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
 	}
-	resp, err := s.node.Call(ctx, member, req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	if err == nil && resp.StatusCode/100 != 2 {
-		err = errors.New(resp.Status)
-	}
-	return raw, err
+	s.tender.doubt(r.Context(), ref)
+	w.WriteHeader(http.StatusNoContent)
 }
 
 // askWithin bounds a question to a member.
@@ -451,9 +378,10 @@ func (s *Store) statusOf(ctx context.Context, member string) (st DiskStatus, err
 	if member == s.node.ID() {
 		return s.Status(), nil
 	}
-	raw, err := s.ask(ctx, member, http.MethodGet, askStatus, nil)
+	resp, err := s.peers.do(ctx, member, http.MethodGet, statusPath, nil, nil)
 	if err == nil {
-		err = json.Unmarshal(raw, &st)
+		defer resp.Body.Close()
+		err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&st)
 	}
 	return st, err
 }
@@ -465,10 +393,8 @@ func (s *Store) Disks(ctx context.Context) []DiskStatus { return s.everywhere(ct
 func (s *Store) Scrub(ctx context.Context) []DiskStatus {
 	return s.everywhere(ctx, func(ctx context.Context, member string) (DiskStatus, error) {
 		if member == s.node.ID() {
-			ring(s.tender.scrub)
-			return s.Status(), nil
-		}
-		if _, err := s.ask(ctx, member, http.MethodPost, askScrub, nil); err != nil {
+			wake.Signal(s.tender.scrub)
+		} else if err := s.peers.tell(ctx, member, http.MethodPost, scrubPath, nil, nil); err != nil {
 			return DiskStatus{}, err
 		}
 		return s.statusOf(ctx, member)
@@ -477,9 +403,9 @@ func (s *Store) Scrub(ctx context.Context) []DiskStatus {
 
 // neighbours keeps in mind how much room the others have.
 func (t *tender) neighbours(ctx context.Context) {
-	for {
+	for ctx.Err() == nil {
 		around := map[string]DiskStatus{}
-		for _, st := range t.store.everywhere(ctx, t.store.statusOf) {
+		for _, st := range t.store.Disks(ctx) {
 			if st.Error == "" && st.ID != t.store.node.ID() {
 				around[st.ID] = st
 			}
@@ -487,9 +413,7 @@ func (t *tender) neighbours(ctx context.Context) {
 		t.mu.Lock()
 		t.around = around
 		t.mu.Unlock()
-		if pause(ctx, 5*time.Second) != nil {
-			return
-		}
+		wake.After(ctx, 5*time.Second)
 	}
 }
 
@@ -530,7 +454,7 @@ func (t *tender) suspect(member string, o fsm.Object) {
 	defer cancel()
 	body, err := json.Marshal(o.Ref())
 	if err == nil {
-		_, err = t.store.ask(ctx, member, http.MethodPost, askSuspect, body)
+		err = t.store.peers.tell(ctx, member, http.MethodPost, suspectPath, bytes.NewReader(body), nil)
 	}
 	if err != nil {
 		t.store.cfg.Log.Warn("a member could not be told that its copy is damaged", "member", member, "key", o.Key, "err", err)
@@ -539,16 +463,7 @@ func (t *tender) suspect(member string, o fsm.Object) {
 
 // doubt reads this node's copy of an object again, since another found it damaged.
 func (t *tender) doubt(ctx context.Context, ref fsm.ObjectRef) {
-	v := t.store.node.View()
-	o, ok := v.Record(ref)
-	v.Close()
-	if !ok || !t.store.holds(o) {
-		return
-	}
-	for _, f := range o.Files() {
-		b := blobOf(f)
-		if _, err := t.store.disk.verify(ctx, b, f.SHA256, t.pull); err != nil && ctx.Err() == nil {
-			t.rotten(o, b, err)
-		}
+	if o, _, ok := t.record(ref); ok && t.store.holds(o) {
+		t.reread(ctx, o, t.pull, new(Scrubbing))
 	}
 }

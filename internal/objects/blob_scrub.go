@@ -1,13 +1,11 @@
 package objects
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"hash/maphash"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -45,14 +43,10 @@ func (t *tender) rescrub(ctx context.Context) {
 	for hurry := false; ; {
 		if !s.going() {
 			hurry = false
-			wait := time.Until(s.Began.Add(t.pace.Scrub))
-			if s.Began.IsZero() {
-				wait = 0
-			}
 			select {
 			case <-t.scrub:
 				hurry = true
-			case <-time.After(wait):
+			case <-time.After(time.Until(s.Began.Add(t.pace.Scrub))):
 			case <-ctx.Done():
 				return
 			}
@@ -76,7 +70,9 @@ func (t *tender) gait(hurry bool) rate.Limit {
 	if hurry {
 		return scrubMost
 	}
-	return rate.Limit(max(scrubLeast, float64(t.bytes.Load())/(t.pace.Scrub.Seconds()/2)))
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return rate.Limit(max(scrubLeast, float64(t.status.Bytes)/(t.pace.Scrub.Seconds()/2)))
 }
 
 // scrubStep reads some blobs. hurried says that an operator wants it now: then
@@ -100,18 +96,8 @@ func (t *tender) scrubStep(ctx context.Context, s *Scrubbing, limit *rate.Limite
 			return true, nil
 		default:
 		}
-		for _, f := range o.Files() {
-			b := blobOf(f)
-			n, err := t.store.disk.verify(ctx, b, f.SHA256, limit)
-			s.Read += n
-			switch {
-			case ctx.Err() != nil:
-				return false, ctx.Err()
-			case err == nil, errors.Is(err, fs.ErrNotExist):
-			default:
-				s.Bad++
-				t.rotten(o, b, err)
-			}
+		if t.reread(ctx, o, limit, s); ctx.Err() != nil {
+			return false, ctx.Err()
 		}
 		t.consider(o, t.store.seats(), replicas)
 	}
@@ -119,24 +105,24 @@ func (t *tender) scrubStep(ctx context.Context, s *Scrubbing, limit *rate.Limite
 	return false, nil
 }
 
-// verify reads a blob to its end and compares its hash.
-func (d *Disk) verify(ctx context.Context, b Blob, want []byte, limit *rate.Limiter) (int64, error) {
-	f, _, err := d.Open(b)
-	if err != nil {
-		return 0, err
+// reread verifies the files of a record that are here, has damaged ones replaced, and counts both in s.
+func (t *tender) reread(ctx context.Context, o fsm.Object, limit *rate.Limiter, s *Scrubbing) {
+	for _, f := range o.Files() {
+		b := blobOf(f)
+		file, n, err := t.store.disk.Open(b)
+		if err == nil {
+			n, err = verify(paced{ctx, file, limit}, f.SHA256)
+			_ = file.Close()
+		}
+		s.Read += n
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.Bad++
+			t.rotten(o, b, err)
+		}
 	}
-	defer f.Close()
-	h := sha256.New()
-	buf := buffers.Get().(*buffer)
-	defer buffers.Put(buf)
-	n, err := io.CopyBuffer(struct{ io.Writer }{h}, paced{ctx, f, limit}, buf[:])
-	if err != nil {
-		return n, fmt.Errorf("objects: read %s: %w", b, err)
-	}
-	if string(h.Sum(nil)) != string(want) {
-		return n, fmt.Errorf("%w: %s", errDamaged, b)
-	}
-	return n, nil
 }
 
 func (t *tender) note(s Scrubbing) {
@@ -202,16 +188,13 @@ func (t *tender) collect(ctx context.Context) {
 		if !aside {
 			blobs, bytes = blobs+1, bytes+size
 		}
-		if _, ok := referred[maphash.String(seed, string(b))]; ok || d.inFlight(b) {
+		_, held := d.flying.Load(b)
+		if _, ok := referred[maphash.String(seed, string(b))]; ok || held {
 			return
 		}
-		since, known := t.suspects[b]
-		if !known {
-			since = began
-		}
-		if began.Sub(since) < t.pace.Grace || !known {
+		if since, known := t.suspects[b]; !known || began.Sub(since) < t.pace.Grace {
 			if len(suspects) < suspectsCap {
-				suspects[b] = since
+				suspects[b] = cmp.Or(since, began)
 			}
 			return
 		}
@@ -232,7 +215,6 @@ func (t *tender) collect(ctx context.Context) {
 		return
 	}
 	t.suspects = suspects
-	t.bytes.Store(bytes)
 	d.used.Store(bytes)
 	t.mu.Lock()
 	t.status.Blobs, t.status.Bytes, t.status.Unreferenced = blobs, bytes, len(suspects)
@@ -259,14 +241,9 @@ func (d *Disk) each(ctx context.Context, visit func(b Blob, size int64, aside bo
 			return nil
 		}
 		b, ok := ParseBlob(e.Name())
-		if !ok {
-			return nil
+		if info, err := e.Info(); ok && err == nil { // else no blob, or removed meanwhile
+			visit(b, info.Size(), filepath.Base(filepath.Dir(path)) == asideDir)
 		}
-		info, err := e.Info()
-		if err != nil {
-			return nil // removed meanwhile
-		}
-		visit(b, info.Size(), filepath.Base(filepath.Dir(path)) == asideDir)
 		return nil
 	})
 }
@@ -274,22 +251,8 @@ func (d *Disk) each(ctx context.Context, visit func(b Blob, size int64, aside bo
 // hold keeps a blob from being collected until release, whatever the records say:
 // an upload that is under way, or one whose outcome nobody knows yet.
 func (d *Disk) hold(b Blob) (release func()) {
-	d.mu.Lock()
-	d.flying[b]++
-	d.mu.Unlock()
-	return func() {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if d.flying[b]--; d.flying[b] == 0 {
-			delete(d.flying, b)
-		}
-	}
-}
-
-func (d *Disk) inFlight(b Blob) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.flying[b] > 0
+	d.flying.Store(b, true) // no two uploads share a blob
+	return func() { d.flying.Delete(b) }
 }
 
 // asideDir has what was found damaged. No blob folder has a name of this length.

@@ -268,7 +268,7 @@ func TestError_EveryCodeHasAStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	codes := regexp.MustCompile(`Code += "(\w+)"`).FindAllSubmatch(source, -1)
+	codes := regexp.MustCompile(`(?:Code += |newCode\()"(\w+)"`).FindAllSubmatch(source, -1)
 	if len(codes) != len(status) {
 		t.Errorf("%d codes, %d statuses", len(codes), len(status))
 	}

@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"flag"
 	"fmt"
 	"io"
 	"math/big"
@@ -23,11 +24,15 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
 // TestMain: no test has changed what the machine reads.
-func TestMain(m *testing.M) { os.Exit(fsm.Intact(m.Run)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the tests wait for elections, not for cores; -parallel overrides it
+	os.Exit(fsm.Intact(m.Run))
+}
 
 // member is one real node with its store and its public port.
 type member struct {
@@ -98,10 +103,10 @@ func (m *member) start(t *testing.T, c node.Config, public net.Listener) error {
 	if m.node, err = node.Start(t.Context(), c); err != nil {
 		return err
 	}
-	if m.store, err = New(m.node, Config{Dir: filepath.Join(c.Dir, "objects"), Reserve: 1, Pace: m.pace, walked: func() { ring(m.news) }}); err != nil {
+	if m.store, err = New(m.node, Config{Dir: filepath.Join(c.Dir, "objects"), Reserve: 1, Pace: m.pace, walked: func() { wake.Signal(m.news) }}); err != nil {
 		return err
 	}
-	m.node.Subscribe(func(fsm.Changes) { ring(m.news) })
+	m.node.Subscribe(func(fsm.Changes) { wake.Signal(m.news) })
 	server := &fasthttp.Server{Handler: func(http *fasthttp.RequestCtx) { m.store.Serve(t.Context(), http) }, StreamRequestBody: true, DisablePreParseMultipartForm: true, MaxRequestBodySize: 1 << 20}
 	go server.Serve(public)
 	stopped := false
@@ -147,7 +152,11 @@ func (m *member) eventually(t *testing.T, what func() string) {
 // presign signs a URL for this member's own host.
 func (m *member) presign(t testing.TB, method, key string, fence uint64) string {
 	t.Helper()
-	u, err := m.store.Presign(Ask{Method: method, Base: m.base, Key: key, Expires: time.Hour, Fence: fence})
+	signer, err := m.store.Signer(m.base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u, err := signer.URL(method, key, time.Hour, fence)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,7 +75,7 @@
 //   - A header that begins with x-amz- and is not signed refuses the request: a URL
 //     made for an upload cannot be turned into anything else. What else is refused,
 //     and with which code, is the table of package refusals.
-//   - Every operation asks call.may with each key it names, before it looks anything
+//   - call.may is asked with each key that a request names, before anything is looked
 //     up. An access key that is for nothing may do nothing.
 //   - A body's io.EOF says that every chunk's signature, every sum and the announced
 //     length were right. Bytes that were read before it are not an object yet.

@@ -11,9 +11,11 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -40,8 +42,7 @@ type OutsideConfig struct {
 	AccessKey string
 	// Secret gives the secret key; it is asked again every half minute, so that one
 	// that was replaced comes into force.
-	Secret    func(ctx context.Context) (string, error)
-	Transport http.RoundTripper // nil: one with bounds
+	Secret func(ctx context.Context) (string, error)
 }
 
 // Outside is a bucket of somebody else's S3: R2, MinIO, Garage, … It holds the
@@ -51,7 +52,7 @@ type Outside struct {
 	core     minio.Core
 	bucket   string
 	endpoint string
-	pulse    pulse
+	pulse    atomic.Pointer[pulse]
 }
 
 // NewOutside asks nobody: a store that cannot be reached is told of by
@@ -61,23 +62,18 @@ func NewOutside(c OutsideConfig) (*Outside, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Region == "" {
-		c.Region = defaultRegion
-	}
-	if c.Transport == nil {
-		c.Transport = &http.Transport{
-			Proxy:                 http.ProxyFromEnvironment,
-			DialContext:           (&net.Dialer{Timeout: outsideHeaders}).DialContext,
-			TLSHandshakeTimeout:   outsideHeaders,
-			ResponseHeaderTimeout: outsideHeaders,
-			MaxIdleConnsPerHost:   outsideLooks,
-			IdleConnTimeout:       time.Minute,
-		}
+	transport := &http.Transport{
+		Proxy:                 http.ProxyFromEnvironment,
+		DialContext:           (&net.Dialer{Timeout: outsideHeaders}).DialContext,
+		TLSHandshakeTimeout:   outsideHeaders,
+		ResponseHeaderTimeout: outsideHeaders,
+		MaxIdleConnsPerHost:   outsideLooks,
+		IdleConnTimeout:       time.Minute,
 	}
 	client, err := minio.New(u.Host, &minio.Options{
 		Creds:  credentials.New(&keeper{access: c.AccessKey, secret: c.Secret}),
-		Secure: u.Scheme == "https", Region: c.Region, BucketLookup: minio.BucketLookupPath,
-		MaxRetries: outsideTries, Transport: c.Transport,
+		Secure: u.Scheme == "https", Region: cmp.Or(c.Region, defaultRegion), BucketLookup: minio.BucketLookupPath,
+		MaxRetries: outsideTries, Transport: transport,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("objects: outside: %w", err)
@@ -112,24 +108,23 @@ func Staged(key string, fence uint64) string {
 // Inputs looks at what a job's inputs are, a few at a time. One that is not
 // there is not among them; an error means that nobody knows.
 func (o *Outside) Inputs(ctx context.Context, j fsm.Job) ([]fsm.Found, error) {
-	var mu sync.Mutex
-	var found []fsm.Found
+	found, there := make([]fsm.Found, j.Total), make([]bool, j.Total)
+	err := o.each(ctx, j.Total, func(ctx context.Context, i int) (err error) {
+		found[i], there[i], err = o.look(ctx, j.InputKey(i))
+		found[i].Idx = i
+		return err
+	})
+	return slices.DeleteFunc(found, func(f fsm.Found) bool { return !there[f.Idx] }), err
+}
+
+// each makes n requests, a few at a time.
+func (o *Outside) each(ctx context.Context, n int, ask func(ctx context.Context, i int) error) error {
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(outsideLooks)
-	for idx := range j.Total {
-		all.Go(func() error {
-			f, there, err := o.look(ctx, j.InputKey(idx))
-			if err != nil || !there {
-				return err
-			}
-			f.Idx = idx
-			mu.Lock()
-			defer mu.Unlock()
-			found = append(found, f)
-			return nil
-		})
+	for i := range n {
+		all.Go(func() error { return ask(ctx, i) })
 	}
-	return found, o.asked(all.Wait())
+	return o.asked(all.Wait())
 }
 
 // look finds an object's size and, by its first bytes, what it is.
@@ -176,23 +171,15 @@ func (o *Outside) sniff(ctx context.Context, key string, n int64) (Sight, error)
 
 // Has says which of the keys are there.
 func (o *Outside) Has(ctx context.Context, keys []string) (map[string]bool, error) {
-	there := make([]bool, len(keys))
-	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(outsideLooks)
-	for i, key := range keys {
-		all.Go(func() (err error) {
-			_, there[i], err = o.size(ctx, key)
-			return err
-		})
-	}
-	if err := o.asked(all.Wait()); err != nil {
-		return nil, err
-	}
+	var mu sync.Mutex
 	out := make(map[string]bool, len(keys))
-	for i, key := range keys {
-		out[key] = there[i]
-	}
-	return out, nil
+	return out, o.each(ctx, len(keys), func(ctx context.Context, i int) error {
+		_, there, err := o.size(ctx, keys[i])
+		mu.Lock()
+		defer mu.Unlock()
+		out[keys[i]] = there
+		return err
+	})
 }
 
 // List returns the keys that begin with a prefix.
@@ -214,17 +201,14 @@ func (o *Outside) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 
 // Remove deletes objects.
 func (o *Outside) Remove(ctx context.Context, keys []string) error {
-	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(outsideLooks)
-	for _, key := range keys {
-		all.Go(func() error { return o.core.RemoveObject(ctx, o.bucket, key, minio.RemoveObjectOptions{}) })
-	}
-	return o.asked(all.Wait())
+	return o.each(ctx, len(keys), func(ctx context.Context, i int) error {
+		return o.core.RemoveObject(ctx, o.bucket, keys[i], minio.RemoveObjectOptions{})
+	})
 }
 
 // asked says a failure to ask in the words of the API.
 func (o *Outside) asked(err error) error {
-	o.pulse.note(err)
+	o.pulse.Store(&pulse{time.Now(), err})
 	if err == nil {
 		return nil
 	}
@@ -238,8 +222,7 @@ func absent(err error) bool {
 // reason is an error without the URL that it happened with: a signature is no
 // client's to see.
 func reason(err error) string {
-	var failed *url.Error
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
 		return failed.Err.Error()
 	}
 	if said := minio.ToErrorResponse(err); said.Code != "" && said.StatusCode != 0 {
@@ -248,13 +231,11 @@ func reason(err error) string {
 	return err.Error()
 }
 
-// keeper gives the store's key to whoever signs.
+// keeper gives the store's key to whoever signs. minio-go calls it under a lock.
 type keeper struct {
+	credentials.Expiry
 	access string
 	secret func(ctx context.Context) (string, error)
-
-	mu    sync.Mutex
-	until time.Time
 }
 
 func (k *keeper) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
@@ -264,16 +245,8 @@ func (k *keeper) RetrieveWithCredContext(*credentials.CredContext) (credentials.
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.until = time.Now().Add(secretLife)
+	k.SetExpiration(time.Now().Add(secretLife), 0)
 	return credentials.Value{AccessKeyID: k.access, SecretAccessKey: secret, SignerType: credentials.SignatureV4}, nil
 }
 
 func (k *keeper) Retrieve() (credentials.Value, error) { return k.RetrieveWithCredContext(nil) }
-
-func (k *keeper) IsExpired() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return time.Now().After(k.until)
-}

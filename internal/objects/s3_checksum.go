@@ -39,9 +39,6 @@ func checksumOf(o fsm.Object) checksum {
 	return checksum{algorithm, value, fullObject}
 }
 
-// elementOf is the name of an algorithm's element in documents: ChecksumCRC32.
-func elementOf(algorithm string) string { return "Checksum" + strings.ToUpper(algorithm) }
-
 // sums are the checksums of a document, of which it has one at most.
 type sums struct {
 	ChecksumCRC32     string `xml:",omitempty"`
@@ -82,8 +79,8 @@ func emptySum(header string) string {
 
 // chosen reads which checksum the object of an upload in parts is to have: "crc32 COMPOSITE"; "" for none.
 func (c *call) chosen() (string, error) {
-	algorithm := strings.ToLower(string(c.http.Request.Header.Peek("x-amz-checksum-algorithm")))
-	kind := strings.ToUpper(string(c.http.Request.Header.Peek(checksumType)))
+	algorithm := strings.ToLower(c.header("x-amz-checksum-algorithm"))
+	kind := strings.ToUpper(c.header(checksumType))
 	crc := strings.HasPrefix(algorithm, "crc")
 	switch _, known := checksums[checksumPrefix+algorithm]; {
 	case algorithm == "" && kind == "":
@@ -155,17 +152,15 @@ func joinCRC(algorithm string, one, two []byte, size int64) []byte {
 
 // attributes says what an object is, to those who want more than HEAD says.
 func (c *call) attributes() error {
-	if err := c.may(toRead, c.key); err != nil {
-		return err
-	}
-	most, err := c.limitOf("x-amz-max-parts", maxKeys)
+	most, err := c.count("x-amz-max-parts", maxKeys)
 	if err != nil {
 		return err
 	}
-	after, err := c.limitOf("x-amz-part-number-marker", 0)
+	after, err := c.count("x-amz-part-number-marker", 0)
 	if err != nil {
 		return err
 	}
+	most, after = min(most, fsm.MaxPart), min(after, fsm.MaxPart)
 	o, err := c.store.Head(c, c.bucket, c.key)
 	if err != nil {
 		return err
@@ -193,7 +188,7 @@ func (c *call) attributes() error {
 		StorageClass string `xml:",omitempty"`
 		ObjectSize   *int64
 	}
-	asked := string(c.http.Request.Header.Peek("x-amz-object-attributes"))
+	asked := c.header("x-amz-object-attributes")
 	if asked == "" {
 		return fail(InvalidArgument, "x-amz-object-attributes names what is asked for")
 	}
@@ -229,23 +224,9 @@ func (c *call) attributes() error {
 	return c.answer("GetObjectAttributesResponse", answer)
 }
 
-// limitOf reads a header that is a number.
-func (c *call) limitOf(name string, otherwise int) (int, error) {
-	text := string(c.http.Request.Header.Peek(name))
-	if text == "" {
-		return otherwise, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
-		return 0, fail(InvalidArgument, "%s must be a number that is not negative", name)
-	}
-	return min(n, max(otherwise, fsm.MaxPart)), nil
-}
-
 // checkComplete holds what a client says of its parts' checksums, and of those of the whole, against what was uploaded. It gives the
 // checksum that the object is to have.
 func (c *call) checkComplete(u fsm.Upload, there []fsm.Part, asked []namedPart) (string, error) {
-	h := &c.http.Request.Header
 	var parts []fsm.Part
 	size := int64(0)
 	for _, a := range asked {
@@ -257,18 +238,18 @@ func (c *call) checkComplete(u fsm.Upload, there []fsm.Part, asked []namedPart) 
 		for name := range checksums {
 			algorithm := strings.TrimPrefix(name, checksumPrefix)
 			if given := *a.of(algorithm); given != "" && algorithm+" "+given != p.Checksum {
-				return "", fail(InvalidPart, "part %d was not uploaded with the %s %.100s", p.Number, elementOf(algorithm), given)
+				return "", fail(InvalidPart, "part %d was not uploaded with the Checksum%s %.100s", p.Number, strings.ToUpper(algorithm), given)
 			}
 		}
 		parts, size = append(parts, p), size+p.Segment.Size
 	}
-	if given := string(h.Peek("x-amz-mp-object-size")); given != "" && given != strconv.FormatInt(size, 10) {
+	if given := c.header("x-amz-mp-object-size"); given != "" && given != strconv.FormatInt(size, 10) {
 		return "", fail(InvalidRequest, "x-amz-mp-object-size is %.30s, and the parts have %d bytes", given, size)
 	}
 	chosen := u.Checksum
 	if algorithm, _, ok := strings.Cut(parts[0].Checksum, " "); chosen == "" && ok && !slices.ContainsFunc(parts, func(p fsm.Part) bool { return !strings.HasPrefix(p.Checksum, algorithm+" ") }) {
 		chosen = algorithm + " " + composite
-		if kind := strings.ToUpper(string(h.Peek(checksumType))); kind == fullObject && strings.HasPrefix(algorithm, "crc") || algorithm == "crc64nvme" {
+		if kind := strings.ToUpper(c.header(checksumType)); kind == fullObject && strings.HasPrefix(algorithm, "crc") || algorithm == "crc64nvme" {
 			chosen = algorithm + " " + fullObject
 		}
 	}
@@ -280,11 +261,11 @@ func (c *call) checkComplete(u fsm.Upload, there []fsm.Part, asked []namedPart) 
 		}
 	}
 	algorithm, kind, _ := strings.Cut(chosen, " ")
-	if given := strings.ToUpper(string(h.Peek(checksumType))); given != "" && given != kind {
+	if given := strings.ToUpper(c.header(checksumType)); given != "" && given != kind {
 		return "", fail(InvalidRequest, "the upload was begun with another x-amz-checksum-type than %.20s", given)
 	}
 	for name := range checksums {
-		given := string(h.Peek(name))
+		given := c.header(name)
 		if given == "" {
 			continue
 		}

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"encoding/base64"
 	"encoding/hex"
@@ -116,13 +117,7 @@ func (c *call) form() error {
 	if err := c.checksum(b, nil); err != nil {
 		return err
 	}
-	if err := checkMarker(c.key, size); err != nil {
-		return err
-	}
-	o, err := c.store.Put(c, PutRequest{
-		Bucket: c.bucket, Key: c.key, Body: b, Size: size, Checksum: b.checksum, By: c.by(), KeyName: c.claim.Scope.name, RequestID: c.id,
-		ContentType: said.contentType, Meta: said.meta, Headers: said.headers,
-	})
+	o, err := c.putBody(said, b)
 	if err != nil {
 		return err
 	}
@@ -143,15 +138,13 @@ func (c *call) formPolicy(fields map[string]string) (p policy, err error) {
 	if fields["x-amz-algorithm"] != algorithm || fields["policy"] == "" {
 		return p, fail(AccessDenied, "the form is not signed: it has a policy, and x-amz-algorithm is %s", algorithm)
 	}
-	var a attempt
-	if err := a.setScope(InvalidArgument, fields["x-amz-credential"], fields["x-amz-date"]); err != nil {
+	a := attempt{malformed: InvalidArgument}
+	if err := a.setScope(fields["x-amz-credential"], fields["x-amz-date"]); err != nil {
 		return p, err
 	}
-	claim, err := c.store.verifier.verifyText(a, fields["policy"], fields["x-amz-signature"])
-	if err != nil {
+	if c.claim, err = c.store.verifier.verifyText(a, fields["policy"], fields["x-amz-signature"]); err != nil {
 		return p, err
 	}
-	c.claim = claim
 	raw, err := base64.StdEncoding.DecodeString(fields["policy"])
 	if err == nil {
 		err = json.Unmarshal(raw, &p)
@@ -171,20 +164,14 @@ func (c *call) formPolicy(fields map[string]string) (p policy, err error) {
 
 // verifyText checks a signature over a text instead of a request.
 func (v *Verifier) verifyText(a attempt, text, signature string) (Claim, error) {
-	if a.scope.region != defaultRegion && a.scope.region != "us-east-1" && (v.Region == "" || a.scope.region != v.Region) {
-		return Claim{}, fail(InvalidArgument, "the region %q is wrong; expecting %q", a.scope.region, defaultRegion)
-	}
-	with, ok, err := v.Keys(a.accessKey)
+	key, err := v.keyOf(&a, nil)
 	if err != nil {
-		return Claim{}, fail(ServiceUnavailable, "this node does not know the access key, and the cluster does not answer; try again, or ask another node")
+		return Claim{}, err
 	}
-	if !ok || with.Secret == "" {
-		return Claim{}, fail(InvalidAccessKey, "the access key does not exist")
+	if !hmac.Equal([]byte(hex.EncodeToString(mac(key, text))), []byte(signature)) {
+		return Claim{}, errMismatch
 	}
-	if !hmac.Equal([]byte(hex.EncodeToString(mac(v.ring.key(with.Secret, a.scope), text))), []byte(signature)) {
-		return Claim{}, fail(SignatureMismatch, "the signature does not match; check the key and the signing method")
-	}
-	return Claim{AccessKey: a.accessKey, Scope: with.Scope}, nil
+	return a.Claim, nil
 }
 
 // formFree are fields of which a policy need not speak.
@@ -280,12 +267,8 @@ func (c *call) formHeaders(fields map[string]string) error {
 func (c *call) formDone(fields map[string]string, o fsm.Object) error {
 	h := &c.http.Response.Header
 	at := "/" + c.bucket + "/" + escape(c.key, true)
-	h.Set(fasthttp.HeaderETag, etag(o))
 	h.Set(fasthttp.HeaderLocation, at)
-	to := fields["success_action_redirect"]
-	if to == "" {
-		to = fields["redirect"]
-	}
+	to := cmp.Or(fields["success_action_redirect"], fields["redirect"])
 	if u, err := url.Parse(to); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
 		q := u.Query()
 		q.Set("bucket", c.bucket)

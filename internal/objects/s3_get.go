@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"math"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -51,43 +51,28 @@ func (s *Store) Open(o fsm.Object, off, n int64) (io.ReadCloser, error) {
 func (s *Store) openPiece(record, o fsm.Object, off, n int64) (io.ReadCloser, error) {
 	b := BlobOf(o)
 	f, size, err := s.disk.Open(b)
-	switch {
-	case err != nil:
-		s.tender.missing(record)
-	case size != o.Size:
-		s.cfg.Log.Error("a blob's file has the wrong size", "blob", string(b), "size", size, "want", o.Size)
-		_ = f.Close()
-		s.tender.missing(record)
-	default:
-		if _, err = f.Seek(off, io.SeekStart); err == nil {
+	if err == nil {
+		if size != o.Size {
+			s.cfg.Log.Error("a blob's file has the wrong size", "blob", string(b), "size", size, "want", o.Size)
+		} else if _, err = f.Seek(off, io.SeekStart); err == nil {
 			return &section{io.LimitedReader{R: f, N: n}, f}, nil
 		}
 		_ = f.Close()
-		s.tender.missing(record)
 	}
+	s.tender.missing(record)
 	s.metrics.elsewhere.Inc()
-	return s.fetch(b, record, o, off, n)
-}
-
-// fetch opens a remote read of one of a record's blobs. A member whose copy turns
-// out to be damaged is told.
-func (s *Store) fetch(b Blob, record, o fsm.Object, off, n int64) (io.ReadCloser, error) {
-	return s.peers.fetchFrom(b, o.Size, o.SHA256, off, n, s.peers.byLikelihood(b, o.Nodes, s.others()), func(member string) {
-		go s.tender.suspect(member, record)
-	})
+	return s.fetch(record, o, off, n, s.peers.holders(b, o))
 }
 
 // section is a part of a file that closes the file. The file stands where it begins.
 type section struct {
 	io.LimitedReader
-	file *os.File
+	io.Closer
 }
 
 // WriteTo shows the writer the file itself: the kernel sends it to a connection
 // (sendfile), where there is no TLS between.
 func (s *section) WriteTo(w io.Writer) (int64, error) { return io.Copy(w, &s.LimitedReader) }
-
-func (s *section) Close() error { return s.file.Close() }
 
 // fetched is a blob's bytes from other members. When one fails in the middle the
 // next continues where it stopped.
@@ -108,19 +93,17 @@ type fetched struct {
 	damaged func(member string)
 }
 
-// failure is all that went wrong until now.
-func (f *fetched) failure() error { return errors.Join(f.errs...) }
-
 // errDamaged: a copy's bytes are not those of the record.
 var errDamaged = errors.New("objects: the copy is damaged")
 
-// fetchFrom opens a remote read of n of a blob's size bytes from the members given,
-// in their order. It returns once one has answered that it has the blob, so that
-// an error can still become a status. damaged is told whose bytes were wrong.
-func (p *peers) fetchFrom(b Blob, size int64, sum []byte, off, n int64, members []string, damaged func(member string)) (io.ReadCloser, error) {
-	f := &fetched{peers: p, blob: b, at: off, end: off + n, from: members, damaged: damaged}
-	if off == 0 && n == size {
-		f.hash, f.want = sha256.New(), sum
+// fetch opens a remote read of n bytes of o, which is one of a record's pieces, from the members
+// given, in their order. It returns once one has answered that it has the blob, so that
+// an error can still become a status. A member whose copy turns out to be damaged is told.
+func (s *Store) fetch(record, o fsm.Object, off, n int64, members []string) (*fetched, error) {
+	f := &fetched{peers: s.peers, blob: BlobOf(o), at: off, end: off + n, from: members}
+	f.damaged = func(member string) { go s.tender.suspect(member, record) }
+	if off == 0 && n == o.Size {
+		f.hash, f.want = sha256.New(), o.SHA256
 	}
 	if n == 0 {
 		return f, nil
@@ -134,7 +117,7 @@ func (f *fetched) next() error {
 		f.member, f.from = f.from[0], f.from[1:]
 		ctx, cancel := context.WithCancel(context.Background())
 		f.cancel, f.watch = cancel, time.AfterFunc(fetchStall, cancel)
-		resp, err := f.peers.do(ctx, f.member, http.MethodGet, f.blob, nil, func(req *http.Request) {
+		resp, err := f.peers.do(ctx, f.member, http.MethodGet, blobPath+string(f.blob), nil, func(req *http.Request) {
 			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", f.at, f.end-1))
 		})
 		if err == nil && resp.StatusCode != http.StatusPartialContent {
@@ -211,18 +194,17 @@ func (f *fetched) Close() error {
 // the client has it already, nothing (304).
 func (c *call) conditions(o fsm.Object) (code int, off, n int64, err error) {
 	tag := etag(o)
-	h := &c.http.Request.Header
-	if !holds(o, string(h.Peek(fasthttp.HeaderIfMatch)), string(h.Peek(fasthttp.HeaderIfUnmodifiedSince))) {
+	if !holds(o, c.header(fasthttp.HeaderIfMatch), c.header(fasthttp.HeaderIfUnmodifiedSince)) {
 		return 0, 0, 0, fail(PreconditionFailed, "the object is another one by now")
 	}
-	if known(o, string(h.Peek(fasthttp.HeaderIfNoneMatch)), string(h.Peek(fasthttp.HeaderIfModifiedSince))) {
+	if known(o, c.header(fasthttp.HeaderIfNoneMatch), c.header(fasthttp.HeaderIfModifiedSince)) {
 		return fasthttp.StatusNotModified, 0, 0, nil
 	}
-	asked := string(h.Peek(fasthttp.HeaderRange))
+	asked := c.header(fasthttp.HeaderRange)
 	if c.asks(partParam) {
 		return c.partOf(o, asked != "")
 	}
-	if still := string(h.Peek(fasthttp.HeaderIfRange)); still != "" && still != tag {
+	if still := c.header(fasthttp.HeaderIfRange); still != "" && still != tag {
 		asked = "" // the part the client has is of another object: it needs all
 	}
 	off, n, part, err := parseRange(asked, o.Size)
@@ -269,8 +251,8 @@ func (c *call) partOf(o fsm.Object, ranged bool) (code int, off, n int64, err er
 // demand reads what an upload demands of the object that it is to replace. The machine
 // decides; what S3 does not know is refused rather than understood in some way.
 func (c *call) demand() (*fsm.Condition, error) {
-	match := string(c.http.Request.Header.Peek(fasthttp.HeaderIfMatch))
-	none := string(c.http.Request.Header.Peek(fasthttp.HeaderIfNoneMatch))
+	match := c.header(fasthttp.HeaderIfMatch)
+	none := c.header(fasthttp.HeaderIfNoneMatch)
 	switch {
 	case match == "" && none == "":
 		return nil, nil
@@ -349,23 +331,18 @@ func parseRange(header string, size int64) (off, n int64, part bool, err error) 
 	if !ok || !digits(first) || !digits(last) || first == "" && last == "" {
 		return 0, size, false, nil
 	}
-	from, fromErr := strconv.ParseInt(first, 10, 64)
-	to, toErr := strconv.ParseInt(last, 10, 64)
+	// Digits fail only by being too many, and are then read as the largest number, which is beyond any object.
+	from, _ := strconv.ParseInt(first, 10, 64)
+	to, _ := strconv.ParseInt(last, 10, 64)
 	switch {
 	case first == "": // the last bytes
-		if toErr != nil {
-			to = size
-		}
 		n = min(to, size)
 		off = size - n
-	case fromErr != nil:
-		off, n = size, 0 // beyond any object
+	case last == "" || to >= size || from == math.MaxInt64:
+		off, n = from, size-from
+	case to < from:
+		return 0, size, false, nil // not a range
 	default:
-		if last == "" || toErr != nil || to >= size {
-			to = size - 1
-		} else if to < from {
-			return 0, size, false, nil // not a range
-		}
 		off, n = from, to-from+1
 	}
 	if n <= 0 || off >= size {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/xml"
 	"errors"
@@ -49,93 +50,64 @@ type page struct {
 	NextContinuationToken string `xml:",omitempty"`
 }
 
-func (c *call) listV2() error {
-	if c.param("list-type") != "2" {
+// list answers both versions of ListObjects. In the first, which older clients speak, the key is its own continuation token.
+func (c *call) list() error {
+	v2 := c.asks("list-type")
+	if v2 && c.param("list-type") != "2" {
 		return fail(InvalidArgument, "list-type is 2, or left out")
 	}
-	q, err := c.query("max-keys")
+	q, err := c.query("max-keys", "marker")
 	if err != nil {
 		return err
 	}
 	start, token := c.param("start-after"), c.param("continuation-token")
-	q.After = start
 	if token != "" {
-		if q.After, q.Skip, err = readToken(token); err != nil {
-			return err
-		}
+		q.After, q.Skip, err = readToken(token)
+	} else if v2 {
+		q.After, q.Skip = start, false
 	}
-	found, p, encode, err := c.list(q)
+	if err := cmp.Or(err, c.may(toRead, q.Prefix)); err != nil {
+		return err
+	}
+	v, encode, err := c.listing()
 	if err != nil {
 		return err
 	}
-	if c.param("fetch-owner") != "true" {
-		for i := range p.Contents {
-			p.Contents[i].Owner = nil
-		}
+	defer v.Close()
+	found := v.ListObjects(q)
+	p := page{
+		Name: c.bucket, Prefix: encode(q.Prefix), Delimiter: encode(q.Delimiter), MaxKeys: q.Max, EncodingType: c.param("encoding-type"),
+		IsTruncated: found.More, CommonPrefixes: commonPrefixes(found.Prefixes, encode), StartAfter: encode(start), ContinuationToken: token,
 	}
-	n := len(p.Contents) + len(p.CommonPrefixes)
-	p.KeyCount, p.ContinuationToken, p.StartAfter = &n, token, encode(start)
-	if p.IsTruncated {
+	owner := &ours
+	if v2 && c.param("fetch-owner") != "true" {
+		owner = nil
+	}
+	for _, o := range found.Found {
+		p.Contents = append(p.Contents, listed{encode(o.Key), timestamp(o.At), etag(o), o.Size, standard, owner})
+	}
+	if v2 {
+		p.KeyCount = new(len(p.Contents) + len(p.CommonPrefixes))
+	} else {
+		p.Marker = new(encode(q.After))
+	}
+	if found.More && v2 {
 		p.NextContinuationToken = writeToken(found.Last, found.Skip)
-	}
-	return c.answer("ListBucketResult", p)
-}
-
-// listV1 is for older clients: the key is its own continuation token.
-func (c *call) listV1() error {
-	q, err := c.query("max-keys")
-	if err != nil {
-		return err
-	}
-	marker := c.param("marker")
-	q.After = marker
-	q.Skip = q.EndsWithPrefix(marker)
-	found, p, encode, err := c.list(q)
-	if err != nil {
-		return err
-	}
-	marker = encode(marker)
-	p.Marker = &marker
-	if p.IsTruncated {
+	} else if found.More {
 		p.NextMarker = encode(found.Last)
 	}
 	return c.answer("ListBucketResult", p)
 }
 
-// query reads what all listings have in common, and asks whether the key may.
-func (c *call) query(most string) (q fsm.ListQuery, err error) {
-	q = fsm.ListQuery{Bucket: c.bucket, Prefix: c.param("prefix"), Delimiter: c.param("delimiter")}
+// query reads what all listings have in common; most and marker name its parameters.
+func (c *call) query(most, marker string) (q fsm.ListQuery, err error) {
+	q = fsm.ListQuery{Bucket: c.bucket, Prefix: c.param("prefix"), Delimiter: c.param("delimiter"), After: c.param(marker)}
 	if len(q.Prefix) > maxKey || len(q.Delimiter) > maxKey {
 		return q, fail(KeyTooLong, "a prefix has at most %d bytes", maxKey)
 	}
+	q.Skip = q.EndsWithPrefix(q.After)
 	q.Max, err = c.atMost(most, maxKeys)
 	return q, err
-}
-
-// list finds a page and fills in what both versions share.
-func (c *call) list(q fsm.ListQuery) (found fsm.Listing[fsm.Object], p page, encode func(string) string, err error) {
-	if err = c.may(toRead, q.Prefix); err != nil {
-		return found, p, nil, err
-	}
-	kind, encode, err := c.encodingType()
-	if err != nil {
-		return found, p, nil, err
-	}
-	v, err := c.store.read(c)
-	if err != nil {
-		return found, p, nil, err
-	}
-	defer v.Close()
-	found = v.ListObjects(q)
-	p = page{
-		Name: c.bucket, Prefix: encode(q.Prefix), Delimiter: encode(q.Delimiter),
-		MaxKeys: q.Max, EncodingType: kind, IsTruncated: found.More,
-	}
-	for _, o := range found.Found {
-		p.Contents = append(p.Contents, listed{encode(o.Key), timestamp(o.At), etag(o), o.Size, standard, &ours})
-	}
-	p.CommonPrefixes = commonPrefixes(found.Prefixes, encode)
-	return found, p, encode, nil
 }
 
 func commonPrefixes(prefixes []string, encode func(string) string) (list []commonPrefix) {
@@ -145,16 +117,19 @@ func commonPrefixes(prefixes []string, encode func(string) string) (list []commo
 	return list
 }
 
-// encodingType is how keys are written in the answer. A key has no character that
+// listing opens the view for a listing; encode is how keys are written in the answer. A key has no character that
 // XML has not, so clients may choose.
-func (c *call) encodingType() (kind string, encode func(string) string, err error) {
-	switch kind = c.param("encoding-type"); kind {
+func (c *call) listing() (v *fsm.View, encode func(string) string, err error) {
+	switch c.param("encoding-type") {
 	case "":
-		return "", func(s string) string { return s }, nil
+		encode = func(s string) string { return s }
 	case "url":
-		return kind, func(s string) string { return escape(s, true) }, nil
+		encode = func(s string) string { return escape(s, true) }
+	default:
+		return nil, nil, fail(InvalidArgument, "encoding-type is url, or left out")
 	}
-	return "", nil, fail(InvalidArgument, "encoding-type is url, or left out")
+	v, err = c.store.read(c)
+	return v, encode, err
 }
 
 // A continuation token says where a page ended, and whether that is a key or a
@@ -171,14 +146,10 @@ func writeToken(last string, skip bool) string {
 
 func readToken(token string) (after string, skip bool, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(token)
-	kind, after := "", ""
-	if len(raw) > 1 {
-		kind, after = string(raw[:1]), string(raw[1:])
-	}
-	if err != nil || len(after) > 2*maxKey || kind != tokenKey && kind != tokenPrefix {
+	if err != nil || len(raw) < 2 || len(raw) > 1+2*maxKey || !only(string(raw[:1]), tokenKey+tokenPrefix) {
 		return "", false, fail(InvalidArgument, "the continuation token is none that was given out")
 	}
-	return after, kind == tokenPrefix, nil
+	return string(raw[1:]), string(raw[:1]) == tokenPrefix, nil
 }
 
 // maxDocument bounds an XML document that a client sends: a thousand keys of full
@@ -215,9 +186,8 @@ func (c *call) deleteMany() error {
 	}
 	type deleted struct{ Key string }
 	type failed struct {
-		Key     string
-		Code    Code
-		Message string
+		Key string
+		*Error
 	}
 	answer := struct {
 		Deleted []deleted
@@ -231,10 +201,8 @@ func (c *call) deleteMany() error {
 			err = fail(NotImplemented, "there are no versions of objects")
 		}
 		target, demands, wrong := targetOf(o.Key, o.ETag, o.Time, o.Size)
-		err = errors.Join(err, wrong)
-		var refused *Error
-		if errors.As(err, &refused) {
-			answer.Error = append(answer.Error, failed{o.Key, refused.Code, refused.Message})
+		if refused, ok := errors.AsType[*Error](cmp.Or(err, wrong)); ok {
+			answer.Error = append(answer.Error, failed{o.Key, refused})
 			continue
 		}
 		targets, demanding = append(targets, target), demanding || demands
@@ -245,7 +213,7 @@ func (c *call) deleteMany() error {
 	}
 	for i, t := range targets {
 		if refused := kept[i]; refused != nil {
-			answer.Error = append(answer.Error, failed{t.Key, refused.Code, refused.Message})
+			answer.Error = append(answer.Error, failed{t.Key, refused})
 		} else if !asked.Quiet {
 			answer.Deleted = append(answer.Deleted, deleted{t.Key})
 		}
@@ -313,11 +281,7 @@ func targetOf(key, etag, at, size string) (t fsm.Target, demands bool, err error
 }
 
 func (c *call) delete() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
-	h := &c.http.Request.Header
-	target, demanding, err := targetOf(c.key, string(h.Peek(fasthttp.HeaderIfMatch)), string(h.Peek(ifMatchTime)), string(h.Peek(ifMatchSize)))
+	target, demanding, err := targetOf(c.key, c.header(fasthttp.HeaderIfMatch), c.header(ifMatchTime), c.header(ifMatchSize))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/xml"
 	"errors"
@@ -13,37 +14,21 @@ import (
 
 // ofUpload puts the machine's refusals about uploads in parts into S3's words.
 func ofUpload(err error) error {
-	var r *fsm.Refusal
-	if !errors.As(err, &r) {
-		return err
-	}
-	field := ""
-	if len(r.Fields) > 0 {
-		field = r.Fields[0].Field
-	}
-	switch {
-	case r.Code == fsm.NotFound:
+	switch r, ok := errors.AsType[*fsm.Refusal](err); {
+	case ok && r.Code == fsm.NotFound:
 		return fail(NoSuchUpload, "%s", r.Message)
-	case r.Code != fsm.ValidationFailed:
-		return err
-	case field == fsm.FieldUploads:
-		return fail(TooManyUploads, "%s", r.Message)
-	case field == fsm.FieldPart:
-		return fail(InvalidPart, "%s", r.Message)
-	case field == fsm.FieldPartOrder:
-		return fail(InvalidPartOrder, "%s", r.Message)
-	case field == fsm.FieldPartSize:
-		return fail(EntityTooSmall, "%s", r.Message)
-	case field == "": // it is about the size of the whole
-		return fail(EntityTooLarge, "%s", r.Message)
+	case ok && r.Code == fsm.ValidationFailed:
+		return fail(cmp.Or(uploadCodes[fieldOf(r)], InvalidArgument), "%s", r.Message)
 	}
 	return err
 }
 
+// uploadCodes are by the field that is not valid; without one it is the size of the whole.
+var uploadCodes = map[string]Code{
+	fsm.FieldUploads: TooManyUploads, fsm.FieldPart: InvalidPart, fsm.FieldPartOrder: InvalidPartOrder, fsm.FieldPartSize: EntityTooSmall, "": EntityTooLarge,
+}
+
 func (c *call) createUpload() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
 	if err := checkMarker(c.key, 1); err != nil {
 		return err
 	}
@@ -53,7 +38,7 @@ func (c *call) createUpload() error {
 	}
 	u := fsm.Upload{
 		Bucket: c.bucket, Key: c.key, ID: random(32),
-		ContentType: w.contentType, Meta: w.meta, Headers: w.headers,
+		ContentType: w.ContentType, Meta: w.Meta, Headers: w.Headers,
 	}
 	if u.Checksum, err = c.chosen(); err != nil {
 		return err
@@ -70,9 +55,6 @@ func (c *call) createUpload() error {
 
 // upload finds the upload that the request is about.
 func (c *call) upload() (fsm.Upload, error) {
-	if err := c.may(toWrite, c.key); err != nil {
-		return fsm.Upload{}, err
-	}
 	v, err := c.store.read(c)
 	if err != nil {
 		return fsm.Upload{}, err
@@ -142,9 +124,6 @@ func (c *call) takePart(u fsm.Upload, number int, b *body) (fsm.Part, error) {
 func tagOf(p fsm.Part) string { return `"` + hex.EncodeToString(p.Segment.MD5) + `"` }
 
 func (c *call) completeUpload() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
 	var asked struct {
 		XMLName xml.Name    `xml:"CompleteMultipartUpload"`
 		Parts   []namedPart `xml:"Part"`
@@ -223,9 +202,6 @@ func (c *call) abortUpload() error {
 }
 
 func (c *call) listParts() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
 	most, err := c.atMost("max-parts", maxKeys)
 	if err != nil {
 		return err
@@ -234,11 +210,7 @@ func (c *call) listParts() error {
 	if err != nil {
 		return err
 	}
-	_, encode, err := c.encodingType()
-	if err != nil {
-		return err
-	}
-	v, err := c.store.read(c)
+	v, encode, err := c.listing()
 	if err != nil {
 		return err
 	}
@@ -284,21 +256,12 @@ func (c *call) listParts() error {
 }
 
 func (c *call) listUploads() error {
-	q, err := c.query("max-uploads")
-	if err != nil {
+	q, err := c.query("max-uploads", "key-marker")
+	if err := cmp.Or(err, c.may(toWrite, q.Prefix)); err != nil {
 		return err
 	}
-	if err := c.may(toWrite, q.Prefix); err != nil {
-		return err
-	}
-	kind, encode, err := c.encodingType()
-	if err != nil {
-		return err
-	}
-	marker, idMarker := c.param("key-marker"), c.param("upload-id-marker")
-	q.After, q.AfterID = marker, idMarker
-	q.Skip = q.EndsWithPrefix(marker)
-	v, err := c.store.read(c)
+	q.AfterID = c.param("upload-id-marker")
+	v, encode, err := c.listing()
 	if err != nil {
 		return err
 	}
@@ -325,8 +288,8 @@ func (c *call) listUploads() error {
 		Upload             []upload
 		CommonPrefixes     []commonPrefix
 	}{
-		Bucket: c.bucket, KeyMarker: encode(marker), UploadIDMarker: idMarker,
-		Prefix: encode(q.Prefix), Delimiter: encode(q.Delimiter), EncodingType: kind, MaxUploads: q.Max, IsTruncated: found.More,
+		Bucket: c.bucket, KeyMarker: encode(q.After), UploadIDMarker: q.AfterID,
+		Prefix: encode(q.Prefix), Delimiter: encode(q.Delimiter), EncodingType: c.param("encoding-type"), MaxUploads: q.Max, IsTruncated: found.More,
 		CommonPrefixes: commonPrefixes(found.Prefixes, encode),
 	}
 	for _, u := range found.Found {

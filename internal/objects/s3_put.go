@@ -3,10 +3,14 @@ package objects
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -68,8 +72,7 @@ func (s *Store) Put(ctx context.Context, in PutRequest) (fsm.Object, error) {
 // arrived finds what is under a key to which the machine takes nothing any more, since its job has gone on. HTTP's libraries
 // repeat an upload whose answer was lost; who repeats the same bytes is told that they are there.
 func (s *Store) arrived(ctx context.Context, o fsm.Object, err error) (there fsm.Object, ok bool) {
-	var refused *fsm.Refusal
-	if !errors.As(err, &refused) || refused.Code != fsm.Forbidden && refused.Code != fsm.LeaseLost {
+	if refused, ok := errors.AsType[*fsm.Refusal](err); !ok || refused.Code != fsm.Forbidden && refused.Code != fsm.LeaseLost {
 		return there, false
 	}
 	there, err = s.Head(ctx, o.Bucket, o.Key)
@@ -123,9 +126,10 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		return none, err
 	}
 	sums := w.Sums()
-	seen, err := w.Kind()
+	// The bytes come back from the page cache, so that an upload under way holds no more memory for this.
+	seen, err := Sniff(io.NewSectionReader(w.file, 0, w.size))
 	if err != nil {
-		return none, err
+		return none, fmt.Errorf("objects: read an upload back: %w", err)
 	}
 	o.Kind, o.Flaw, o.Pixels = seen.Kind, seen.Flaw, seen.Pixels
 	w.Seal()
@@ -135,8 +139,7 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	}
 	o.SHA256, o.MD5 = sums.SHA256[:], etag
 	answer, err := record()
-	var refused *fsm.Refusal
-	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, &refused) {
+	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, new(*fsm.Refusal)) {
 		s.withdraw(*o, b)
 	}
 	if err == nil {
@@ -190,7 +193,7 @@ func (s *Store) withdraw(o fsm.Object, b Blob) {
 	err := s.disk.Remove(b)
 	for _, member := range o.Nodes {
 		if member != s.node.ID() {
-			err = errors.Join(err, s.peers.discard(ctx, member, b))
+			err = errors.Join(err, s.peers.tell(ctx, member, http.MethodDelete, blobPath+string(b), nil, nil))
 		}
 	}
 	if err != nil {
@@ -221,9 +224,7 @@ type body struct {
 	good    func() bool // whether the access key still is, at the end
 	chunked *chunks     // nil: the body is as it was sent
 	summed  string      // name of the checksum header, or trailer; "": none
-	sum     string      // its value; known at the end
-	own     *check      // a checksum that nobody has given, to be kept; nil: none
-	ownName string
+	sum     *check      // that one of the checks
 }
 
 // keep has a checksum computed that the object is to have, if the client gives none.
@@ -233,20 +234,18 @@ func (b *body) keep(algorithm string) error {
 		return fail(InvalidRequest, "the upload was begun with the checksum %s, and this part has %s", algorithm, strings.TrimPrefix(b.summed, checksumPrefix))
 	}
 	if b.summed == "" {
-		b.own, b.ownName = &check{Hash: checksums[name]()}, name
+		b.summed, b.sum = name, &check{Hash: checksums[name]()}
+		b.checks = append(b.checks, b.sum)
 	}
 	return nil
 }
 
 // checksum is what is kept of it, once all was read.
 func (b *body) checksum() string {
-	switch {
-	case b.summed != "":
-		return strings.TrimPrefix(b.summed, checksumPrefix) + " " + b.sum
-	case b.own != nil:
-		return strings.TrimPrefix(b.ownName, checksumPrefix) + " " + base64.StdEncoding.EncodeToString(b.own.Sum(nil))
+	if b.sum == nil {
+		return ""
 	}
-	return ""
+	return strings.TrimPrefix(b.summed, checksumPrefix) + " " + base64.StdEncoding.EncodeToString(b.sum.Sum(nil))
 }
 
 // body prepares to read the request's body. It is asked once.
@@ -258,7 +257,7 @@ func (c *call) body() (*body, error) {
 		return nil, err
 	}
 	if c.claim.chain != nil {
-		text := string(h.Peek("x-amz-decoded-content-length"))
+		text := c.header("x-amz-decoded-content-length")
 		if b.size, err = strconv.ParseInt(text, 10, 64); err != nil || !digits(text) {
 			return nil, fail(MissingContentLength, "a body in chunks needs x-amz-decoded-content-length")
 		}
@@ -270,12 +269,13 @@ func (c *call) body() (*body, error) {
 	}
 	b.left = b.size
 	if c.claim.Payload != "" {
-		b.checks = append(b.checks, checkPayload(c.claim.Payload))
+		sum, _ := hex.DecodeString(c.claim.Payload) // setPayload took only hex
+		b.checks = append(b.checks, &check{sha256.New(), sum, fail(ContentSHA256Differs, "the body's SHA-256 is not the one in x-amz-content-sha256")})
 	}
-	if sum := h.Peek("Content-MD5"); len(sum) > 0 {
-		k, err := checkMD5(string(sum))
-		if err != nil {
-			return nil, err
+	if given := c.header("Content-MD5"); given != "" {
+		k := &check{Hash: lax{md5.New()}, wrong: fail(BadDigest, "the body's MD5 is not the one in Content-MD5")}
+		if k.expect("Content-MD5", given) != nil {
+			return nil, fail(InvalidDigest, "Content-MD5 must be an MD5 in base64")
 		}
 		b.checks = append(b.checks, k)
 	}
@@ -299,14 +299,13 @@ func (c *call) trailer() ([]string, error) {
 // checksum finds the one checksum that a client may give, in a header or, later,
 // in the trailer.
 func (c *call) checksum(b *body, trailer []string) error {
-	h := &c.http.Request.Header
 	names := slices.Clone(trailer)
 	for name := range checksums {
-		if len(h.Peek(name)) > 0 && !c.sumsOfObject {
+		if c.header(name) != "" && !c.sumsOfObject {
 			names = append(names, name)
 		}
 	}
-	announced := strings.ToLower(string(h.Peek(checksumAlgorithm)))
+	announced := strings.ToLower(c.header(checksumAlgorithm))
 	switch {
 	case len(names) > 1:
 		return fail(InvalidRequest, "expecting a single %s header", checksumPrefix)
@@ -316,16 +315,15 @@ func (c *call) checksum(b *body, trailer []string) error {
 		return nil
 	case announced != "" && names[0] != checksumPrefix+announced:
 		return fail(InvalidRequest, "the value of %s is not the checksum's own algorithm", checksumAlgorithm)
+	case checksums[names[0]] == nil:
+		return fail(InvalidRequest, "%s is none of the checksums crc32, crc32c, crc64nvme, sha1 and sha256", names[0])
 	}
 	b.summed = names[0]
-	k, err := checkSum(b.summed)
-	if err != nil {
-		return err
-	}
-	b.checks = append(b.checks, k)
+	short := strings.ToUpper(strings.TrimPrefix(b.summed, checksumPrefix))
+	b.sum = &check{Hash: checksums[b.summed](), wrong: fail(BadDigest, "the %s you specified did not match the calculated checksum", short)}
+	b.checks = append(b.checks, b.sum)
 	if len(trailer) == 0 {
-		b.sum = string(h.Peek(b.summed))
-		return k.expect(b.summed, b.sum)
+		return b.sum.expect(b.summed, c.header(b.summed))
 	}
 	return nil
 }
@@ -340,9 +338,6 @@ func (b *body) Read(p []byte) (int, error) {
 	}
 	for _, k := range b.checks {
 		k.Write(p[:n])
-	}
-	if b.own != nil {
-		b.own.Write(p[:n])
 	}
 	var refused *Error
 	switch {
@@ -360,15 +355,14 @@ func (b *body) Read(p []byte) (int, error) {
 
 // finish compares every sum that was given.
 func (b *body) finish() error {
-	if b.chunked != nil && b.summed != "" && b.sum == "" {
-		b.sum = b.chunked.values[b.summed]
-		if err := b.checks[len(b.checks)-1].expect(b.summed, b.sum); err != nil {
+	if b.chunked != nil && len(b.chunked.trailer) > 0 {
+		if err := b.sum.expect(b.summed, b.chunked.values[b.summed]); err != nil {
 			return err
 		}
 	}
 	for _, k := range b.checks {
-		if err := k.result(); err != nil {
-			return err
+		if k.wrong != nil && !bytes.Equal(k.Sum(nil), k.want) {
+			return k.wrong
 		}
 	}
 	if !b.good() {
@@ -379,8 +373,8 @@ func (b *body) finish() error {
 
 // echo tells the client which checksum its upload was compared with.
 func (b *body) echo(h *fasthttp.ResponseHeader) {
-	if b.summed != "" {
-		h.Set(b.summed, b.sum)
+	if b.sum != nil && b.sum.want != nil {
+		h.Set(b.summed, base64.StdEncoding.EncodeToString(b.sum.want))
 		h.Set(checksumType, "FULL_OBJECT")
 	}
 }
@@ -398,7 +392,7 @@ func (c *call) stream() io.Reader {
 func (c *call) encoding() (string, error) {
 	var own []string
 	wrapped := false
-	all := string(c.http.Request.Header.Peek(fasthttp.HeaderContentEncoding))
+	all := c.header(fasthttp.HeaderContentEncoding)
 	for coding := range strings.SplitSeq(all, ",") {
 		switch coding = strings.TrimSpace(coding); {
 		case strings.EqualFold(coding, awsChunked):
@@ -421,8 +415,7 @@ const copySource = "x-amz-copy-source"
 // source finds the object that a copy is to be made of, once the client's
 // conditions were held against it.
 func (c *call) source() (o fsm.Object, err error) {
-	h := &c.http.Request.Header
-	raw, version, versioned := strings.Cut(string(h.Peek(copySource)), "?")
+	raw, version, versioned := strings.Cut(c.header(copySource), "?")
 	if versioned && version != "versionId=null" {
 		return o, fail(NotImplemented, "there are no versions of objects")
 	}
@@ -446,7 +439,7 @@ func (c *call) source() (o fsm.Object, err error) {
 	if err := checkMarker(c.key, o.Size); err != nil {
 		return o, err
 	}
-	only := func(name string) string { return string(h.Peek(copySource + "-" + name)) }
+	only := func(name string) string { return c.header(copySource + "-" + name) }
 	if !holds(o, only("if-match"), only("if-unmodified-since")) || known(o, only("if-none-match"), only("if-modified-since")) {
 		return o, fail(PreconditionFailed, "the source is not the one that was asked for")
 	}
@@ -462,10 +455,7 @@ type copied struct {
 
 // copy makes an object of another without moving a byte: both share the files.
 func (c *call) copy() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
-	if len(c.http.Request.Header.Peek(fasthttp.HeaderContentLength)) > 0 && c.http.Request.Header.ContentLength() > 0 {
+	if c.header(fasthttp.HeaderContentLength) != "" && c.http.Request.Header.ContentLength() > 0 {
 		return fail(InvalidRequest, "a copy has no body")
 	}
 	if _, fenced := c.claim.Param(FenceParam); fenced {
@@ -479,7 +469,7 @@ func (c *call) copy() error {
 	if cmd.If, err = c.demand(); err != nil {
 		return err
 	}
-	switch directive := string(c.http.Request.Header.Peek("x-amz-metadata-directive")); directive {
+	switch directive := c.header("x-amz-metadata-directive"); directive {
 	case "", "COPY":
 		if o.Key == c.key {
 			return fail(InvalidRequest, "a copy onto itself changes nothing: say x-amz-metadata-directive: REPLACE")
@@ -489,7 +479,7 @@ func (c *call) copy() error {
 		if err != nil {
 			return err
 		}
-		cmd.Replace, cmd.ContentType, cmd.Meta, cmd.Headers = true, w.contentType, w.meta, w.headers
+		cmd.Replace, cmd.ContentType, cmd.Meta, cmd.Headers = true, w.ContentType, w.Meta, w.Headers
 	default:
 		return fail(InvalidArgument, "x-amz-metadata-directive is COPY or REPLACE")
 	}
@@ -509,7 +499,7 @@ func (c *call) sourceRange() (body io.ReadCloser, size int64, err error) {
 		return nil, 0, err
 	}
 	off, n := int64(0), o.Size
-	if asked := string(c.http.Request.Header.Peek(copySource + "-range")); asked != "" {
+	if asked := c.header(copySource + "-range"); asked != "" {
 		first, last, _ := strings.Cut(strings.TrimPrefix(asked, "bytes="), "-")
 		from, err1 := strconv.ParseInt(first, 10, 64)
 		to, err2 := strconv.ParseInt(last, 10, 64)
@@ -554,16 +544,12 @@ func copyWhole(w io.Writer, r io.Reader, size int64) error {
 	if err := copyExactly(w, r, size); err != nil {
 		return err
 	}
-	var behind [1]byte
-	for {
-		n, err := r.Read(behind[:])
-		switch {
-		case n > 0:
-			return fail(IncompleteBody, "the body has more than %d bytes", size)
-		case err == io.EOF:
-			return nil
-		case err != nil:
-			return err
-		}
+	switch _, err := io.ReadFull(r, make([]byte, 1)); err {
+	case nil:
+		return fail(IncompleteBody, "the body has more than %d bytes", size)
+	case io.EOF:
+		return nil
+	default:
+		return err
 	}
 }

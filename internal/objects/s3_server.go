@@ -88,6 +88,11 @@ func (c *call) serve() error {
 	if err != nil {
 		return err
 	}
+	if op.on == onObject {
+		if err := c.may(op.needs(), c.key); err != nil {
+			return err
+		}
+	}
 	return op.do(c)
 }
 
@@ -118,12 +123,14 @@ func (c *call) verify() (Claim, error) {
 		Secure: c.secure(),
 		Empty:  h.ContentLength() == 0 || h.ContentLength() == -2, // without a length there is no body (RFC 9112, 6.3)
 	})
-	var refused *Error
-	if errors.As(err, &refused) && refused.Code == InvalidAccessKey && !c.store.begun() {
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Code == InvalidAccessKey && !c.store.begun() {
 		return claim, fail(ServiceUnavailable, "this node has not heard of its cluster yet; try again")
 	}
 	return claim, err
 }
+
+// header is the value of one of the request's; "" if there is none.
+func (c *call) header(name string) string { return string(c.http.Request.Header.Peek(name)) }
 
 // headers are the names of all there are.
 func (c *call) headers() []string {
@@ -135,20 +142,13 @@ func (c *call) headers() []string {
 }
 
 func (c *call) put() error {
-	if err := c.may(toWrite, c.key); err != nil {
-		return err
-	}
-	in := PutRequest{
-		Bucket: c.bucket, Key: c.key, By: c.by(), KeyName: c.claim.Scope.name, RequestID: c.id,
-	}
-	said, err := c.description()
+	in, err := c.description()
 	if err != nil {
 		return err
 	}
 	if in.If, err = c.demand(); err != nil {
 		return err
 	}
-	in.ContentType, in.Meta, in.Headers = said.contentType, said.meta, said.headers
 	if in.Fence, err = c.fence(); err != nil {
 		return err
 	}
@@ -156,26 +156,27 @@ func (c *call) put() error {
 	if err != nil {
 		return err
 	}
+	if _, err = c.putBody(in, b); err == nil {
+		b.echo(&c.http.Response.Header)
+	}
+	return err
+}
+
+// putBody stores an upload and answers with its ETag.
+func (c *call) putBody(in PutRequest, b *body) (o fsm.Object, err error) {
 	if err := checkMarker(c.key, b.size); err != nil {
-		return err
+		return o, err
 	}
 	in.Body, in.Size, in.Checksum = b, b.size, b.checksum
-	o, err := c.store.Put(c, in)
-	if err != nil {
-		return err
+	if o, err = c.store.Put(c, in); err == nil {
+		c.http.Response.Header.Set(fasthttp.HeaderETag, etag(o))
 	}
-	c.http.Response.Header.Set(fasthttp.HeaderETag, etag(o))
-	b.echo(&c.http.Response.Header)
-	return nil
+	return o, err
 }
 
 // fence reads the grant that an upload belongs to.
 func (c *call) fence() (uint64, error) {
-	given := false
-	for _, f := range c.claim.query {
-		given = given || f.name == FenceParam
-	}
-	if !given {
+	if !c.asks(FenceParam) {
 		return 0, nil
 	}
 	if !c.claim.Scope.ours && c.claim.Scope.worker == "" {
@@ -202,9 +203,6 @@ func (c *call) drain() {
 }
 
 func (c *call) get() error {
-	if err := c.may(toRead, c.key); err != nil {
-		return err
-	}
 	o, err := c.store.Head(c, c.bucket, c.key)
 	if err != nil {
 		return err
@@ -224,7 +222,7 @@ func (c *call) get() error {
 	if err := c.describe(o); err != nil {
 		return err
 	}
-	if status == fasthttp.StatusOK && strings.EqualFold(string(c.http.Request.Header.Peek("x-amz-checksum-mode")), "ENABLED") {
+	if status == fasthttp.StatusOK && strings.EqualFold(c.header("x-amz-checksum-mode"), "ENABLED") {
 		if sum := checksumOf(o); sum.Value != "" {
 			h.Set(checksumPrefix+sum.algorithm, sum.Value)
 			h.Set(checksumType, sum.Type)
@@ -275,19 +273,10 @@ func (c *call) asS3(err error) *Error {
 	switch {
 	case errors.As(err, &e):
 		return e
-	case errors.As(err, &refused) && refused.Code == fsm.ValidationFailed:
-		return fail(InvalidArgument, "%s", refused.Message)
-	case errors.As(err, &refused) && refused.Code == fsm.FeatureLevel:
-		return fail(NotImplemented, "%s", refused.Message)
-	case errors.As(err, &refused) && refused.Code == fsm.PreconditionFailed:
-		if len(refused.Fields) > 0 && refused.Fields[0].Field == fsm.FieldMissing {
-			return fail(NoSuchKey, "%s", refused.Message)
-		}
-		return fail(PreconditionFailed, "%s", refused.Message)
-	case errors.As(err, &refused) && refused.Code == fsm.Unavailable:
-		return fail(ServiceUnavailable, "%s", refused.Message)
-	case errors.As(err, &refused):
-		return fail(AccessDenied, "%s", refused.Message)
+	case errors.As(err, &refused) && refused.Code == fsm.PreconditionFailed && fieldOf(refused) == fsm.FieldMissing:
+		return fail(NoSuchKey, "%s", refused.Message)
+	case refused != nil:
+		return fail(cmp.Or(refusalCodes[refused.Code], AccessDenied), "%s", refused.Message)
 	case errors.Is(err, node.ErrStorageFull):
 		return fail(StorageFull, "the cluster's disks are full; nothing was stored")
 	case errors.Is(err, node.ErrBehind):
@@ -299,6 +288,19 @@ func (c *call) asS3(err error) *Error {
 	}
 	c.store.cfg.Log.Error("object request failed", "request", c.id, "err", err)
 	return fail(InternalError, "something went wrong here; quote the request id to the operator")
+}
+
+// refusalCodes are S3's for the machine's; all others are AccessDenied.
+var refusalCodes = map[fsm.Code]Code{
+	fsm.ValidationFailed: InvalidArgument, fsm.FeatureLevel: NotImplemented, fsm.PreconditionFailed: PreconditionFailed, fsm.Unavailable: ServiceUnavailable,
+}
+
+// fieldOf is the first field that a refusal names, or "".
+func fieldOf(r *fsm.Refusal) string {
+	if len(r.Fields) == 0 {
+		return ""
+	}
+	return r.Fields[0].Field
 }
 
 // behind is the code for a node that is behind for want of room: an upload would not be taken a second later, a read might be.
@@ -341,17 +343,22 @@ func (op operation) read() bool {
 	return op.method == fasthttp.MethodGet || op.method == fasthttp.MethodHead
 }
 
-// operations is all that is spoken. It is filled in init because what it lists
-// looks at it.
-var operations []operation
+// needs is the right to its key that an operation on an object needs.
+func (op operation) needs() right {
+	if op.read() && op.when != "uploadId" {
+		return toRead
+	}
+	return toWrite
+}
 
-func init() {
+// operations is all that is spoken.
+var operations = func() []operation {
 	const get, head, put, post, del = fasthttp.MethodGet, fasthttp.MethodHead, fasthttp.MethodPut, fasthttp.MethodPost, fasthttp.MethodDelete
 	kept := []string{metaPrefix}
-	operations = []operation{
+	operations := []operation{
 		{get, onService, "", []string{"max-buckets", "prefix", "continuation-token", "bucket-region"}, (*call).listBuckets},
 
-		{get, onBucket, "list-type", slices.Concat(listWords, []string{"max-keys", "fetch-owner", "start-after", "continuation-token"}), (*call).listV2},
+		{get, onBucket, "list-type", slices.Concat(listWords, []string{"max-keys", "fetch-owner", "start-after", "continuation-token"}), (*call).list},
 		{get, onBucket, "uploads", slices.Concat(listWords, []string{"key-marker", "upload-id-marker", "max-uploads"}), (*call).listUploads},
 		{get, onBucket, "location", nil, (*call).location},
 		{head, onBucket, "", nil, (*call).headBucket},
@@ -370,15 +377,15 @@ func init() {
 	for _, s := range subresources {
 		operations = append(operations, operation{get, s.on, s.name, nil, s.answer})
 	}
-	operations = append(operations,
-		operation{get, onBucket, "", slices.Concat(listWords, []string{"max-keys", "marker"}), (*call).listV1},
+	return append(operations,
+		operation{get, onBucket, "", slices.Concat(listWords, []string{"max-keys", "marker"}), (*call).list},
 		operation{get, onObject, "", readWords, (*call).get},
 		operation{head, onObject, "", readWords, (*call).get},
 		operation{put, onObject, copySource, slices.Concat(kept, sourceWords, conditionWords, []string{FenceParam, "x-amz-metadata-directive", "x-amz-tagging-directive"}), (*call).copy},
 		operation{put, onObject, "", slices.Concat(kept, bodyWords, conditionWords, []string{FenceParam}), (*call).put},
 		operation{del, onObject, "", []string{"if-match", ifMatchTime, ifMatchSize}, (*call).delete},
 	)
-}
+}()
 
 // operation finds what the request asks for.
 func (c *call) operation() (operation, error) {
@@ -432,9 +439,6 @@ type subresource struct {
 
 func (s subresource) answer(c *call) error {
 	if s.on == onObject {
-		if err := c.may(toRead, c.key); err != nil {
-			return err
-		}
 		if _, err := c.store.Head(c, c.bucket, c.key); err != nil {
 			return err
 		}
@@ -454,16 +458,16 @@ var subresources = []subresource{
 	{onBucket, "accelerate", "", "AccelerateConfiguration", none{}},
 	{onBucket, "requestPayment", "", "RequestPaymentConfiguration", struct{ Payer string }{"BucketOwner"}},
 	{onObject, "tagging", "", "Tagging", struct{ TagSet none }{}},
-	{onBucket, "cors", NoSuchCORS, "", nil},
-	{onBucket, "encryption", NoSuchEncryption, "", nil},
-	{onBucket, "lifecycle", NoSuchLifecycle, "", nil},
-	{onBucket, "object-lock", NoSuchObjectLock, "", nil},
-	{onBucket, "ownershipControls", NoSuchOwnership, "", nil},
-	{onBucket, "policy", NoSuchBucketPolicy, "", nil},
-	{onBucket, "publicAccessBlock", NoSuchPublicAccessBlock, "", nil},
-	{onBucket, "replication", NoSuchReplication, "", nil},
-	{onBucket, "tagging", NoSuchTagSet, "", nil},
-	{onBucket, "website", NoSuchWebsite, "", nil},
+	{onBucket, "cors", newCode("NoSuchCORSConfiguration", 404), "", nil},
+	{onBucket, "encryption", newCode("ServerSideEncryptionConfigurationNotFoundError", 404), "", nil},
+	{onBucket, "lifecycle", newCode("NoSuchLifecycleConfiguration", 404), "", nil},
+	{onBucket, "object-lock", newCode("ObjectLockConfigurationNotFoundError", 404), "", nil},
+	{onBucket, "ownershipControls", newCode("OwnershipControlsNotFoundError", 404), "", nil},
+	{onBucket, "policy", newCode("NoSuchBucketPolicy", 404), "", nil},
+	{onBucket, "publicAccessBlock", newCode("NoSuchPublicAccessBlockConfiguration", 404), "", nil},
+	{onBucket, "replication", newCode("ReplicationConfigurationNotFoundError", 404), "", nil},
+	{onBucket, "tagging", newCode("NoSuchTagSet", 404), "", nil},
+	{onBucket, "website", newCode("NoSuchWebsiteConfiguration", 404), "", nil},
 }
 
 // none is a document with nothing in it.
@@ -475,20 +479,12 @@ type grantee struct {
 	owner
 }
 
-type grant struct {
-	Grantee    grantee
-	Permission string
-}
-
-type accessControl struct {
-	Owner owner
-	ACL   []grant `xml:"AccessControlList>Grant"`
-}
-
 // private says what is true of everything: it is its owner's.
-var private = accessControl{ours, []grant{{
-	grantee{"http://www.w3.org/2001/XMLSchema-instance", "CanonicalUser", ours}, "FULL_CONTROL",
-}}}
+var private = struct {
+	Owner      owner
+	Grantee    grantee `xml:"AccessControlList>Grant>Grantee"`
+	Permission string  `xml:"AccessControlList>Grant>Permission"`
+}{ours, grantee{"http://www.w3.org/2001/XMLSchema-instance", "CanonicalUser", ours}, "FULL_CONTROL"}
 
 // xmlns is the name space of S3's documents. Some clients look for it.
 const xmlns = "http://s3.amazonaws.com/doc/2006-03-01/"
@@ -496,10 +492,7 @@ const xmlns = "http://s3.amazonaws.com/doc/2006-03-01/"
 // answer sends an XML document; doc is what stands in its root.
 func (c *call) answer(name string, doc any) error {
 	body := bytes.NewBufferString(xml.Header)
-	start := xml.StartElement{
-		Name: xml.Name{Local: name},
-		Attr: []xml.Attr{{Name: xml.Name{Local: "xmlns"}, Value: xmlns}},
-	}
+	start := xml.StartElement{Name: xml.Name{Space: xmlns, Local: name}}
 	if err := xml.NewEncoder(body).EncodeElement(doc, start); err != nil {
 		return fmt.Errorf("objects: answer %s: %w", name, err)
 	}
@@ -534,9 +527,12 @@ func (c *call) atMost(name string, most int) (int, error) {
 	return min(n, most), err
 }
 
-// count reads a parameter that is a number.
+// count reads a parameter, or a header of S3, that is a number.
 func (c *call) count(name string, otherwise int) (int, error) {
 	text := c.param(name)
+	if strings.HasPrefix(name, amz) {
+		text = c.header(name)
+	}
 	if text == "" {
 		return otherwise, nil
 	}
@@ -553,113 +549,56 @@ func timestamp(ns int64) string { return time.Unix(0, ns).UTC().Format("2006-01-
 // Code is one of S3's error codes. Clients switch on it, so it never changes.
 type Code string
 
-const (
-	AccessDenied         Code = "AccessDenied"
-	AuthHeaderMalformed  Code = "AuthorizationHeaderMalformed"
-	AuthQueryMalformed   Code = "AuthorizationQueryParametersError"
-	BadDigest            Code = "BadDigest"
-	EntityTooLarge       Code = "EntityTooLarge"
-	IncompleteBody       Code = "IncompleteBody"
-	InternalError        Code = "InternalError"
-	InvalidAccessKey     Code = "InvalidAccessKeyId"
-	InvalidArgument      Code = "InvalidArgument"
-	InvalidBucketName    Code = "InvalidBucketName"
-	InvalidDigest        Code = "InvalidDigest"
-	InvalidRange         Code = "InvalidRange"
-	InvalidRequest       Code = "InvalidRequest"
-	InvalidToken         Code = "InvalidToken"
-	InvalidURI           Code = "InvalidURI"
-	KeyTooLong           Code = "KeyTooLongError"
-	MalformedTrailer     Code = "MalformedTrailerError"
-	MethodNotAllowed     Code = "MethodNotAllowed"
-	MissingContentLength Code = "MissingContentLength"
-	NoSuchBucket         Code = "NoSuchBucket"
-	NoSuchKey            Code = "NoSuchKey"
-	NotImplemented       Code = "NotImplemented"
-	PreconditionFailed   Code = "PreconditionFailed"
-	RequestTimeTooSkewed Code = "RequestTimeTooSkewed"
-	ServiceUnavailable   Code = "ServiceUnavailable"
-	SignatureMismatch    Code = "SignatureDoesNotMatch"
-	StorageFull          Code = "StorageFull"
-	ContentSHA256Differs Code = "XAmzContentSHA256Mismatch"
+var (
+	AccessDenied         = newCode("AccessDenied", 403)
+	AuthHeaderMalformed  = newCode("AuthorizationHeaderMalformed", 400)
+	AuthQueryMalformed   = newCode("AuthorizationQueryParametersError", 400)
+	BadDigest            = newCode("BadDigest", 400)
+	EntityTooLarge       = newCode("EntityTooLarge", 400)
+	IncompleteBody       = newCode("IncompleteBody", 400)
+	InternalError        = newCode("InternalError", 500)
+	InvalidAccessKey     = newCode("InvalidAccessKeyId", 403)
+	InvalidArgument      = newCode("InvalidArgument", 400)
+	InvalidBucketName    = newCode("InvalidBucketName", 400)
+	InvalidDigest        = newCode("InvalidDigest", 400)
+	InvalidRange         = newCode("InvalidRange", 416)
+	InvalidRequest       = newCode("InvalidRequest", 400)
+	InvalidToken         = newCode("InvalidToken", 400)
+	InvalidURI           = newCode("InvalidURI", 400)
+	KeyTooLong           = newCode("KeyTooLongError", 400)
+	MalformedTrailer     = newCode("MalformedTrailerError", 400)
+	MethodNotAllowed     = newCode("MethodNotAllowed", 405)
+	MissingContentLength = newCode("MissingContentLength", 411)
+	NoSuchBucket         = newCode("NoSuchBucket", 404)
+	NoSuchKey            = newCode("NoSuchKey", 404)
+	NotImplemented       = newCode("NotImplemented", 501)
+	PreconditionFailed   = newCode("PreconditionFailed", 412)
+	RequestTimeTooSkewed = newCode("RequestTimeTooSkewed", 403)
+	ServiceUnavailable   = newCode("ServiceUnavailable", 503)
+	SignatureMismatch    = newCode("SignatureDoesNotMatch", 403)
+	StorageFull          = newCode("StorageFull", 507)
+	ContentSHA256Differs = newCode("XAmzContentSHA256Mismatch", 400)
 
-	BucketNotEmpty          Code = "BucketNotEmpty"
-	EntityTooSmall          Code = "EntityTooSmall"
-	InvalidPart             Code = "InvalidPart"
-	InvalidPartNumber       Code = "InvalidPartNumber"
-	InvalidPartOrder        Code = "InvalidPartOrder"
-	InvalidStorageClass     Code = "InvalidStorageClass"
-	MalformedXML            Code = "MalformedXML"
-	MetadataTooLarge        Code = "MetadataTooLarge"
-	NoACLs                  Code = "AccessControlListNotSupported"
-	NoSuchUpload            Code = "NoSuchUpload"
-	TooManyBuckets          Code = "TooManyBuckets"
-	TooManyUploads          Code = "TooManyUploads" // ours: S3 has no such bound
-	NoSuchTagSet            Code = "NoSuchTagSet"
-	NoSuchBucketPolicy      Code = "NoSuchBucketPolicy"
-	NoSuchCORS              Code = "NoSuchCORSConfiguration"
-	NoSuchLifecycle         Code = "NoSuchLifecycleConfiguration"
-	NoSuchWebsite           Code = "NoSuchWebsiteConfiguration"
-	NoSuchEncryption        Code = "ServerSideEncryptionConfigurationNotFoundError"
-	NoSuchObjectLock        Code = "ObjectLockConfigurationNotFoundError"
-	NoSuchPublicAccessBlock Code = "NoSuchPublicAccessBlockConfiguration"
-	NoSuchOwnership         Code = "OwnershipControlsNotFoundError"
-	NoSuchReplication       Code = "ReplicationConfigurationNotFoundError"
+	BucketNotEmpty      = newCode("BucketNotEmpty", 409)
+	EntityTooSmall      = newCode("EntityTooSmall", 400)
+	InvalidPart         = newCode("InvalidPart", 400)
+	InvalidPartNumber   = newCode("InvalidPartNumber", 416)
+	InvalidPartOrder    = newCode("InvalidPartOrder", 400)
+	InvalidStorageClass = newCode("InvalidStorageClass", 400)
+	MalformedXML        = newCode("MalformedXML", 400)
+	MetadataTooLarge    = newCode("MetadataTooLarge", 400)
+	NoACLs              = newCode("AccessControlListNotSupported", 400)
+	NoSuchUpload        = newCode("NoSuchUpload", 404)
+	TooManyBuckets      = newCode("TooManyBuckets", 400)
+	TooManyUploads      = newCode("TooManyUploads", 400) // ours: S3 has no such bound
 )
 
 // status gives every code its HTTP status.
-var status = map[Code]int{
-	AccessDenied:         403,
-	AuthHeaderMalformed:  400,
-	AuthQueryMalformed:   400,
-	BadDigest:            400,
-	EntityTooLarge:       400,
-	IncompleteBody:       400,
-	InternalError:        500,
-	InvalidAccessKey:     403,
-	InvalidArgument:      400,
-	InvalidBucketName:    400,
-	InvalidDigest:        400,
-	InvalidRange:         416,
-	InvalidRequest:       400,
-	InvalidToken:         400,
-	InvalidURI:           400,
-	KeyTooLong:           400,
-	MalformedTrailer:     400,
-	MethodNotAllowed:     405,
-	MissingContentLength: 411,
-	NoSuchBucket:         404,
-	NoSuchKey:            404,
-	NotImplemented:       501,
-	PreconditionFailed:   412,
-	RequestTimeTooSkewed: 403,
-	ServiceUnavailable:   503,
-	SignatureMismatch:    403,
-	StorageFull:          507,
-	ContentSHA256Differs: 400,
+var status = map[Code]int{}
 
-	BucketNotEmpty:          409,
-	EntityTooSmall:          400,
-	InvalidPart:             400,
-	InvalidPartNumber:       416,
-	InvalidPartOrder:        400,
-	InvalidStorageClass:     400,
-	MalformedXML:            400,
-	MetadataTooLarge:        400,
-	NoACLs:                  400,
-	NoSuchUpload:            404,
-	TooManyBuckets:          400,
-	TooManyUploads:          400,
-	NoSuchTagSet:            404,
-	NoSuchBucketPolicy:      404,
-	NoSuchCORS:              404,
-	NoSuchLifecycle:         404,
-	NoSuchWebsite:           404,
-	NoSuchEncryption:        404,
-	NoSuchObjectLock:        404,
-	NoSuchPublicAccessBlock: 404,
-	NoSuchOwnership:         404,
-	NoSuchReplication:       404,
+func newCode(name Code, httpStatus int) Code {
+	status[name] = httpStatus
+	return name
 }
 
 // Error is a refusal in S3's terms. The same value travels from the room's

@@ -77,7 +77,7 @@ func (c *call) hoisted() error {
 			rest = append(rest, f)
 			continue
 		}
-		if _, once := c.claim.Param(f.name); !once || len(h.Peek(name)) > 0 && string(h.Peek(name)) != f.value {
+		if _, once := c.claim.Param(f.name); !once || c.header(name) != "" && c.header(name) != f.value {
 			return fail(InvalidArgument, "%.100q is given twice", name)
 		}
 		// Who presigns an upload has no body yet. Some SDKs (that of JavaScript) then sign the checksum of an empty one, or
@@ -115,7 +115,7 @@ func (c *call) understood(op operation) error {
 		return fail(NotImplemented, "the header %.100s is not supported here", name)
 	}
 	for _, only := range onlySays {
-		if value := string(h.Peek(only.name)); value != "" && !slices.Contains(only.values, value) {
+		if value := c.header(only.name); value != "" && !slices.Contains(only.values, value) {
 			return fail(only.code, "%s", only.why)
 		}
 	}
@@ -132,7 +132,7 @@ func (op operation) knows(name string) bool {
 // asks says whether the request has a parameter or, of S3's own, a header.
 func (c *call) asks(name string) bool {
 	if strings.HasPrefix(name, amz) {
-		return len(c.http.Request.Header.Peek(name)) > 0
+		return c.header(name) != ""
 	}
 	return slices.ContainsFunc(c.claim.query, func(f field) bool { return f.name == name })
 }

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/valyala/fasthttp"
 )
 
 // maxSkew is how far a client's clock may be from ours, as in S3.
@@ -84,44 +82,54 @@ func (v *Verifier) Verify(r Request) (Claim, error) {
 	if v.Host != nil && !v.Host(r.Host) {
 		return Claim{}, fail(AccessDenied, "this cluster does not serve the host %q", r.Host)
 	}
-	if a.scope.region != defaultRegion && a.scope.region != "us-east-1" && (v.Region == "" || a.scope.region != v.Region) {
-		return Claim{}, fail(a.malformed(), "the region %q is wrong; expecting %q", a.scope.region, defaultRegion)
-	}
-	if name := unsigned(r.Names, a.signed); name != "" {
-		return Claim{}, fail(AccessDenied, "the header %s is present and is not signed", name)
-	}
-	with, ok, err := v.Keys(a.accessKey)
+	key, err := v.keyOf(&a, r.Names)
 	if err != nil {
-		return Claim{}, fail(ServiceUnavailable, "the cluster does not answer whether there is such an access key; try again, or ask another node")
-	}
-	if !ok || with.Secret == "" {
-		return Claim{}, fail(InvalidAccessKey, "the access key does not exist")
+		return Claim{}, err
 	}
 	hosts := spellings(r.Host)
-	if a.presigned && v.Aliases != nil {
+	if a.Presigned && v.Aliases != nil {
 		if all := v.Aliases(); slices.Contains(all, plainHost(r.Host)) {
 			hosts = append(hosts, all...)
 		}
 	}
-	key := v.ring.key(with.Secret, a.scope)
 	for _, host := range hosts {
 		c := canonical{
 			method: r.Method, path: path, query: a.query, payload: a.payload,
 			headers: signedFields(r, a.signed, host),
 		}
 		if hmac.Equal([]byte(c.sign(key, a.stamp, a.scope)), a.signature) {
-			claim := a.claim()
-			claim.Scope = with.Scope
-			if a.chunked {
-				claim.chain = &chain{stamp: a.stamp, scope: a.scope, last: string(a.signature)}
+			if a.chain != nil && a.payload != streamingUnsigned {
+				a.chain.key = key
 			}
-			if a.chunked && a.payload != streamingUnsigned {
-				claim.chain.key = key
-			}
-			return claim, nil
+			return a.Claim, nil
 		}
 	}
-	return Claim{}, fail(SignatureMismatch, "the signature does not match; check the key and the signing method")
+	return Claim{}, errMismatch
+}
+
+var errMismatch = fail(SignatureMismatch, "the signature does not match; check the key and the signing method")
+
+// keyOf returns the key that a request with these headers must be signed with, and notes in a what that key may do.
+func (v *Verifier) keyOf(a *attempt, headers []string) ([]byte, error) {
+	if a.scope.region != defaultRegion && a.scope.region != "us-east-1" && (v.Region == "" || a.scope.region != v.Region) {
+		return nil, fail(a.malformed, "the region %q is wrong; expecting %q", a.scope.region, defaultRegion)
+	}
+	// No header may change what the request does without its signer's knowledge: who was given a URL to upload must not turn it
+	// into a copy of something else.
+	for _, name := range headers {
+		if strings.HasPrefix(name, amz) && !slices.Contains(a.signed, name) && !slices.Contains(harmless, name) {
+			return nil, fail(AccessDenied, "the header %s is present and is not signed", name)
+		}
+	}
+	with, ok, err := v.Keys(a.AccessKey)
+	if err != nil {
+		return nil, fail(ServiceUnavailable, "the cluster does not answer whether there is such an access key; try again, or ask another node")
+	}
+	if !ok || with.Secret == "" {
+		return nil, fail(InvalidAccessKey, "the access key does not exist")
+	}
+	a.Scope = with.Scope
+	return v.ring.key(with.Secret, a.scope), nil
 }
 
 // plainHost is a Host as clients send it: without the port that its scheme has anyway. Proxies add that.
@@ -144,18 +152,6 @@ func spellings(host string) []string {
 // what they would say is in the signed text otherwise, or is about the sender.
 var harmless = []string{"x-amz-content-sha256", "x-amz-date", "x-amz-user-agent", "x-amz-cf-id"}
 
-// unsigned finds a header that would change what the request does and that its
-// signer knows nothing of: who was given a URL to upload must not turn it into
-// a copy of something else.
-func unsigned(names, signed []string) string {
-	for _, name := range names {
-		if strings.HasPrefix(name, "x-amz-") && !slices.Contains(signed, name) && !slices.Contains(harmless, name) {
-			return name
-		}
-	}
-	return ""
-}
-
 // signedFields are the signed headers in canonical form. host may differ from
 // the request's: see Verify.
 func signedFields(r Request, names []string, host string) []field {
@@ -176,33 +172,14 @@ func signedFields(r Request, names []string, host string) []field {
 
 // attempt is a signature taken apart and not believed yet.
 type attempt struct {
-	accessKey string
+	Claim          // what it proves if it is right
+	malformed Code // for what is wrong with the signature's own fields
 	stamp     string
 	at        time.Time
 	scope     scope
 	signed    []string // names of signed headers
 	signature []byte
 	payload   string // as the canonical request has it
-	chunked   bool   // the body comes in chunks
-	query     []field
-	presigned bool
-}
-
-// malformed is the code for what is wrong with the signature's own fields.
-func (a attempt) malformed() Code {
-	if a.presigned {
-		return AuthQueryMalformed
-	}
-	return AuthHeaderMalformed
-}
-
-func (a attempt) claim() Claim {
-	c := Claim{AccessKey: a.accessKey, Presigned: a.presigned, query: a.query}
-	c.trailer = a.payload == streamingTrailer || a.payload == streamingUnsigned
-	if a.payload != unsignedPayload && !a.chunked {
-		c.Payload = a.payload
-	}
-	return c
 }
 
 // parse finds which of the two forms the request has. Neither is a refusal:
@@ -245,11 +222,8 @@ func parsePresigned(r Request, query []field, now time.Time) (attempt, error) {
 	if values["Algorithm"] != algorithm {
 		return attempt{}, fail(AuthQueryMalformed, "X-Amz-Algorithm must be %s", algorithm)
 	}
-	a := attempt{presigned: true, payload: unsignedPayload, signature: []byte(values["Signature"])}
-	if err := a.setScope(AuthQueryMalformed, values["Credential"], values["Date"]); err != nil {
-		return attempt{}, err
-	}
-	if err := a.setSigned(AuthQueryMalformed, values["SignedHeaders"]); err != nil {
+	a := attempt{Claim: Claim{Presigned: true}, malformed: AuthQueryMalformed, payload: unsignedPayload, signature: []byte(values["Signature"])}
+	if err := cmp.Or(a.setScope(values["Credential"], values["Date"]), a.setSigned(values["SignedHeaders"])); err != nil {
 		return attempt{}, err
 	}
 	expires, err := strconv.ParseUint(values["Expires"], 10, 32)
@@ -299,15 +273,12 @@ func parseHeader(r Request, auth string, query []field, now time.Time) (attempt,
 	if len(values) != 3 || values["Credential"] == "" || values["SignedHeaders"] == "" || values["Signature"] == "" {
 		return attempt{}, fail(AuthHeaderMalformed, "the Authorization header has Credential, SignedHeaders and Signature")
 	}
-	a := attempt{query: query, signature: []byte(values["Signature"])}
+	a := attempt{Claim: Claim{query: query}, malformed: AuthHeaderMalformed, signature: []byte(values["Signature"])}
 	stamp := r.Header("x-amz-date")
 	if len(stamp) != 1 {
 		return attempt{}, fail(AccessDenied, "x-amz-date must be given once")
 	}
-	if err := a.setScope(AuthHeaderMalformed, values["Credential"], stamp[0]); err != nil {
-		return attempt{}, err
-	}
-	if err := a.setSigned(AuthHeaderMalformed, values["SignedHeaders"]); err != nil {
+	if err := cmp.Or(a.setScope(values["Credential"], stamp[0]), a.setSigned(values["SignedHeaders"])); err != nil {
 		return attempt{}, err
 	}
 	if a.at.Sub(now).Abs() > maxSkew {
@@ -317,14 +288,15 @@ func parseHeader(r Request, auth string, query []field, now time.Time) (attempt,
 	if len(hash) != 1 {
 		return attempt{}, fail(InvalidArgument, "x-amz-content-sha256 must be given once")
 	}
-	return a, a.setPayload(hash[0], r.Secure || r.Empty)
+	err := a.setPayload(hash[0], r.Secure || r.Empty)
+	return a, err
 }
 
 // setScope reads AKID/day/region/s3/aws4_request and the request's time.
-func (a *attempt) setScope(code Code, credential, stamp string) error {
+func (a *attempt) setScope(credential, stamp string) error {
 	at, err := time.Parse(stampFormat, stamp)
 	if err != nil {
-		return fail(code, "the date must look like %s", stampFormat)
+		return fail(a.malformed, "the date must look like %s", stampFormat)
 	}
 	parts := strings.Split(credential, "/")
 	if n := len(parts) - 4; n > 1 { // a worker's secret may have slashes
@@ -332,24 +304,24 @@ func (a *attempt) setScope(code Code, credential, stamp string) error {
 	}
 	switch {
 	case len(parts) != 5 || parts[0] == "":
-		return fail(code, "the credential must be <access key>/<date>/<region>/s3/aws4_request")
+		return fail(a.malformed, "the credential must be <access key>/<date>/<region>/s3/aws4_request")
 	case parts[1] != stamp[:8]:
-		return fail(code, "the credential's date is not the request's")
+		return fail(a.malformed, "the credential's date is not the request's")
 	case parts[3] != service || parts[4] != terminator:
-		return fail(code, "the credential must end in /s3/aws4_request: sign for the service s3 (aws4fetch: service: 's3')")
+		return fail(a.malformed, "the credential must end in /s3/aws4_request: sign for the service s3 (aws4fetch: service: 's3')")
 	}
-	a.accessKey, a.stamp, a.at = parts[0], stamp, at
+	a.AccessKey, a.stamp, a.at = parts[0], stamp, at
 	a.scope = scope{day: parts[1], region: parts[2]}
 	return nil
 }
 
 // setSigned reads the list of signed headers: lower case, ascending, once each,
 // so that one request has one canonical form.
-func (a *attempt) setSigned(code Code, list string) error {
+func (a *attempt) setSigned(list string) error {
 	a.signed = strings.Split(list, ";")
 	for i, name := range a.signed {
 		if name == "" || name != strings.ToLower(name) || i > 0 && name <= a.signed[i-1] {
-			return fail(code, "signed headers are in lower case, sorted, and named once")
+			return fail(a.malformed, "signed headers are in lower case, sorted, and named once")
 		}
 	}
 	return nil
@@ -360,13 +332,12 @@ func (a *attempt) setSigned(code Code, list string) error {
 func (a *attempt) setPayload(hash string, mayOmit bool) error {
 	switch {
 	case hash == unsignedPayload && mayOmit:
-	case hash == unsignedPayload:
-		return fail(AccessDenied, "an unsigned payload needs an encrypted connection: dial https, or sign the SHA-256 of the body in x-amz-content-sha256")
-	case a.presigned && strings.HasPrefix(hash, streamingPrefix):
+	case a.Presigned && strings.HasPrefix(hash, streamingPrefix):
 		return fail(NotImplemented, "a presigned upload comes in one piece: %s… needs the Authorization header", streamingPrefix)
 	case hash == streamingSigned, hash == streamingTrailer, hash == streamingUnsigned && mayOmit:
-		a.chunked = true
-	case hash == streamingUnsigned:
+		a.chain = &chain{stamp: a.stamp, scope: a.scope, last: string(a.signature)}
+		a.trailer = hash != streamingSigned
+	case hash == unsignedPayload, hash == streamingUnsigned:
 		return fail(AccessDenied, "an unsigned payload needs an encrypted connection: dial https, or sign the SHA-256 of the body in x-amz-content-sha256")
 	case strings.HasPrefix(hash, streamingPrefix):
 		return fail(NotImplemented, "%.80q is not supported", hash)
@@ -374,6 +345,7 @@ func (a *attempt) setPayload(hash string, mayOmit bool) error {
 		if sum, err := hex.DecodeString(hash); err != nil || len(sum) != sha256.Size || hash != strings.ToLower(hash) {
 			return fail(InvalidArgument, "x-amz-content-sha256 must be UNSIGNED-PAYLOAD or a SHA-256 in lower-case hex")
 		}
+		a.Payload = hash
 	}
 	a.payload = hash
 	return nil
@@ -431,26 +403,15 @@ func (c canonical) signedHeaders() string {
 	return strings.Join(names, ";")
 }
 
-// hash is the SHA-256 of the canonical request, in hex.
-func (c canonical) hash(path, query string) string {
-	b := make([]byte, 0, 512)
-	b = append(append(append(append(append(append(b, c.method...), '\n'), path...), '\n'), query...), '\n')
-	for _, h := range c.headers {
-		b = append(append(append(append(b, h.name...), ':'), h.value...), '\n')
-	}
-	b = append(append(append(append(b, '\n'), c.signedHeaders()...), '\n'), c.payload...)
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:])
-}
-
 // sign gives the signature in hex. stamp is the request's time in stampFormat.
 func (c canonical) sign(key []byte, stamp string, s scope) string {
-	return c.signAs(key, stamp, s, escape(c.path, true), canonicalQuery(c.query))
-}
-
-// signAs is sign for who has path and query in their canonical form already.
-func (c canonical) signAs(key []byte, stamp string, s scope, path, query string) string {
-	return hex.EncodeToString(mac(key, algorithm+"\n"+stamp+"\n"+s.String()+"\n"+c.hash(path, query)))
+	request := append(make([]byte, 0, 512), c.method+"\n"+escape(c.path, true)+"\n"...)
+	request = append(append(request, canonicalQuery(c.query)...), '\n')
+	for _, h := range c.headers {
+		request = append(append(append(append(request, h.name...), ':'), h.value...), '\n')
+	}
+	sum := sha256.Sum256(append(request, "\n"+c.signedHeaders()+"\n"+c.payload...))
+	return hex.EncodeToString(mac(key, algorithm+"\n"+stamp+"\n"+s.String()+"\n"+hex.EncodeToString(sum[:])))
 }
 
 // canonicalQuery escapes and sorts by escaped name, then by escaped value.
@@ -481,12 +442,9 @@ func parseQuery(raw string) ([]field, error) {
 			continue
 		}
 		name, value, _ := strings.Cut(part, "=")
-		n, err := url.QueryUnescape(name)
-		if err != nil {
-			return nil, fail(InvalidURI, "the query has a broken escape")
-		}
-		v, err := url.QueryUnescape(value)
-		if err != nil {
+		n, badName := url.QueryUnescape(name)
+		v, badValue := url.QueryUnescape(value)
+		if badName != nil || badValue != nil {
 			return nil, fail(InvalidURI, "the query has a broken escape")
 		}
 		fields = append(fields, field{n, v})
@@ -581,7 +539,7 @@ type Scope struct {
 	Read, Write bool
 	Prefix      string // of all keys that are read, written or listed; "": any
 
-	// ours is the cluster's own key: it may do what Presign makes URLs for, and
+	// ours is the cluster's own key: it may do what a Signer makes URLs for, and
 	// nothing else, whoever came by its secret.
 	ours bool
 
@@ -633,16 +591,9 @@ func (c *call) standing() bool {
 	return ok
 }
 
-// presigned says whether the request is one that a URL of [Store.Presign] makes:
+// presigned says whether the request is one that a URL of [Store.Signer] makes:
 // the object that the URL names is fetched or uploaded.
 func (c *call) presigned(r right, key string) bool {
-	want := toRead
-	switch string(c.http.Method()) {
-	case fasthttp.MethodPut:
-		want = toWrite
-	case fasthttp.MethodGet, fasthttp.MethodHead:
-	default:
-		return false
-	}
-	return c.claim.Presigned && r == want && key != "" && key == c.key
+	fits := r == toWrite && c.http.IsPut() || r == toRead && (c.http.IsGet() || c.http.IsHead())
+	return c.claim.Presigned && fits && key != "" && key == c.key
 }

@@ -2,10 +2,8 @@ package objects
 
 import (
 	"bufio"
-	"bytes"
 	"crypto/fips140"
 	"crypto/hmac"
-	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/base64"
@@ -112,7 +110,7 @@ func (k *chunks) advance() error {
 			return err
 		}
 		if line, err := k.line(); err != nil || line != "" {
-			return orMalformed(err, "a chunk is longer than its size says")
+			return lineError(err, "a chunk is longer than its size says")
 		}
 	}
 	line, err := k.line()
@@ -158,7 +156,7 @@ func (k *chunks) finish() error {
 		line, err := k.from.ReadSlice('\n')
 		n += len(line)
 		if err != nil && err != io.EOF || n > maxTrailer {
-			return orMalformed(ifBroken(err), "the trailer is too long")
+			return lineError(err, "the trailer is too long")
 		}
 		text := strings.TrimRight(string(line), "\r\n")
 		name, value, ok := strings.Cut(text, ":")
@@ -195,7 +193,7 @@ func (k *chunks) finish() error {
 func (k *chunks) line() (string, error) {
 	line, err := k.from.ReadSlice('\n')
 	if err != nil {
-		return "", orMalformed(ifBroken(err), "the line before a chunk is too long")
+		return "", lineError(err, "the line before a chunk is too long")
 	}
 	text, ok := strings.CutSuffix(string(line), "\r\n")
 	if !ok || strings.ContainsAny(text, "\r\n") {
@@ -204,22 +202,15 @@ func (k *chunks) line() (string, error) {
 	return text, nil
 }
 
-// ifBroken leaves out that a line was longer than the buffer.
-func ifBroken(err error) error {
+// lineError is what went wrong with the stream or, if nothing did, that a line is too long.
+func lineError(err error, tooLong string) error {
 	switch {
-	case errors.Is(err, bufio.ErrBufferFull):
-		return nil
+	case err == nil, errors.Is(err, bufio.ErrBufferFull):
+		return fail(InvalidRequest, "%s", tooLong)
 	case err == io.EOF:
 		return io.ErrUnexpectedEOF
 	}
 	return err
-}
-
-func orMalformed(err error, why string) error {
-	if err != nil {
-		return err
-	}
-	return fail(InvalidRequest, "%s", why)
 }
 
 // What clients say of a body's content, besides its signature:
@@ -265,39 +256,7 @@ func (l lax) Sum(b []byte) (sum []byte) {
 type check struct {
 	hash.Hash
 	want  []byte // nil until the trailer has said it
-	wrong *Error
-}
-
-func (k *check) result() error {
-	if !bytes.Equal(k.Sum(nil), k.want) {
-		return k.wrong
-	}
-	return nil
-}
-
-// checkPayload is the SHA-256 that the request's signature covers.
-func checkPayload(want string) *check {
-	sum, _ := hex.DecodeString(want) // setPayload took only hex
-	return &check{sha256.New(), sum, fail(ContentSHA256Differs, "the body's SHA-256 is not the one in x-amz-content-sha256")}
-}
-
-func checkMD5(want string) (*check, error) {
-	sum, err := base64.StdEncoding.DecodeString(want)
-	if err != nil || len(sum) != md5.Size {
-		return nil, fail(InvalidDigest, "Content-MD5 must be an MD5 in base64")
-	}
-	return &check{lax{md5.New()}, sum, fail(BadDigest, "the body's MD5 is not the one in Content-MD5")}, nil
-}
-
-// checkSum is a checksum of one of S3's own algorithms. Its sum is given, or
-// comes in the trailer.
-func checkSum(name string) (*check, error) {
-	algorithm, ok := checksums[name]
-	if !ok {
-		return nil, fail(InvalidRequest, "%s is none of the checksums crc32, crc32c, crc64nvme, sha1 and sha256", name)
-	}
-	short := strings.ToUpper(strings.TrimPrefix(name, checksumPrefix))
-	return &check{Hash: algorithm(), wrong: fail(BadDigest, "the %s you specified did not match the calculated checksum", short)}, nil
+	wrong *Error // nil: nobody has given a sum, it is only computed
 }
 
 // expect sets the sum that the client says the body has.

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
-	"encoding/base32"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode"
 
@@ -49,22 +47,12 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Dir == "" {
 		return c, fmt.Errorf("objects: Config.Dir is empty")
 	}
-	if c.Bucket == "" {
-		c.Bucket = "photos"
-	}
-	if c.Region == "" {
-		c.Region = defaultRegion
-	}
-	if c.Reserve == 0 {
-		c.Reserve = 256 << 20
-	}
-	if c.Transfer == 0 {
-		c.Transfer = 15 * time.Minute
-	}
+	c.Bucket = cmp.Or(c.Bucket, "photos")
+	c.Region = cmp.Or(c.Region, defaultRegion)
+	c.Reserve = cmp.Or(c.Reserve, 256<<20)
+	c.Transfer = cmp.Or(c.Transfer, 15*time.Minute)
 	c.Pace = c.Pace.withDefaults()
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -112,7 +100,9 @@ func New(n *node.Node, cfg Config) (*Store, error) {
 	disk.most = cfg.MaxBytes
 	s.tender = newTender(s)
 	n.Handle(blobPath, blobServer{disk})
-	n.Handle(diskPath, http.HandlerFunc(s.serveMember))
+	n.Handle("GET "+statusPath, http.HandlerFunc(s.serveStatus))
+	n.Handle("POST "+scrubPath, http.HandlerFunc(s.serveScrub))
+	n.Handle("POST "+suspectPath, http.HandlerFunc(s.serveSuspect))
 	n.Handle("POST "+passPath, s.takePassed())
 	s.metrics.watch(n.Metrics(), s)
 	s.tender.start()
@@ -128,25 +118,13 @@ func (s *Store) Bucket() string { return s.cfg.Bucket }
 // Region is what clients sign with, besides "us-east-1".
 func (s *Store) Region() string { return s.cfg.Region }
 
-// Presign makes a URL that carries its own authorization, good on every node.
-// An empty bucket is the store's, a zero time is now.
-func (s *Store) Presign(a Ask) (string, error) {
-	signer, err := s.signer(a.Base, cmp.Or(a.Bucket, s.cfg.Bucket), a.At)
-	if err != nil {
-		return "", err
-	}
-	return signer.URL(a.Method, a.Key, a.Expires, a.Fence)
-}
-
 // Signer signs, as of now, for the store's bucket and clients who reach it at base.
 func (s *Store) Signer(base string) (*Signer, error) {
-	return s.signer(base, s.cfg.Bucket, time.Time{})
+	return s.SignerAt(base, s.cfg.Now())
 }
 
-func (s *Store) signer(base, bucket string, at time.Time) (*Signer, error) {
-	if at.IsZero() {
-		at = s.cfg.Now()
-	}
+// SignerAt is Signer as of another time. Its URLs are good on every node.
+func (s *Store) SignerAt(base string, at time.Time) (*Signer, error) {
 	v, err := s.node.Read(context.Background(), node.Stale)
 	if err != nil {
 		return nil, fmt.Errorf("objects: presign: %w", err)
@@ -162,7 +140,7 @@ func (s *Store) signer(base, bucket string, at time.Time) (*Signer, error) {
 		return nil, fmt.Errorf("objects: presign: %w", err)
 	}
 	p := Presigner{AccessKey: newest.ID, Secret: string(secret), Region: s.cfg.Region, ring: &s.ring}
-	return p.signer(base, bucket, at)
+	return p.signer(base, s.cfg.Bucket, at)
 }
 
 // keyWait is how long a request waits to learn whether the cluster knows its
@@ -201,20 +179,24 @@ func (s *Store) keyAt(ctx context.Context, c node.Consistency, accessKey string)
 		return Key{}, false, err
 	}
 	defer v.Close()
-	if k, ok := v.AccessKey(accessKey); ok {
-		k, ok := s.operators(k)
-		return k, ok, nil
-	}
-	for _, k := range v.Secrets(fsm.UseObject) {
-		if k.ID != accessKey {
-			continue
-		}
-		plain, err := s.node.Unseal(fsm.UseObject, k.Sealed)
+	unseal := func(k fsm.Secret, purpose string, scope Scope) (Key, bool, error) {
+		plain, err := s.node.Unseal(purpose, k.Sealed)
 		if err != nil {
-			s.cfg.Log.Error("an object key cannot be used", "access_key", accessKey, "err", err)
+			s.cfg.Log.Error("an access key cannot be used", "access_key", k.ID, "err", err)
 			return Key{}, false, nil
 		}
-		return Key{Secret: string(plain), Scope: Scope{Read: true, Write: true, ours: true}}, true, nil
+		return Key{string(plain), scope}, true, nil
+	}
+	if k, ok := v.AccessKey(accessKey); ok {
+		if k.Key.Expired(s.cfg.Now()) {
+			return Key{}, false, nil
+		}
+		return unseal(k, node.KeyPurpose(k.ID), Scope{Read: k.Key.Reads(), Write: k.Key.Writes(), Prefix: k.Key.Prefix, name: k.Key.Name})
+	}
+	for _, k := range v.Secrets(fsm.UseObject) {
+		if k.ID == accessKey {
+			return unseal(k, fsm.UseObject, Scope{Read: true, Write: true, ours: true})
+		}
 	}
 	// A worker's token is both parts of a key: only its hash is known here, so that it has to come along.
 	if t, ok := v.Token(sha256.Sum256([]byte(accessKey))); ok && t.Kind == fsm.WorkerToken && !t.Expired(s.cfg.Now()) {
@@ -237,19 +219,6 @@ func (s *Store) isCallback(v *fsm.View, text string) bool {
 	}
 	plain, err := s.node.Unseal(node.SecretPurpose(fsm.CallbackSecret), secret.Sealed)
 	return err == nil && subtle.ConstantTimeCompare(plain, []byte(text)) == 1
-}
-
-// operators opens an operator's access key, unless it has expired.
-func (s *Store) operators(k fsm.Secret) (Key, bool) {
-	if k.Key.Expired(s.cfg.Now()) {
-		return Key{}, false
-	}
-	plain, err := s.node.Unseal(node.KeyPurpose(k.ID), k.Sealed)
-	if err != nil {
-		s.cfg.Log.Error("an access key cannot be used", "access_key", k.ID, "err", err)
-		return Key{}, false
-	}
-	return Key{Secret: string(plain), Scope: Scope{Read: k.Key.Reads(), Write: k.Key.Writes(), Prefix: k.Key.Prefix, name: k.Key.Name}}, true
 }
 
 // begun says whether this node has heard of the cluster's Genesis.
@@ -332,12 +301,8 @@ func NewKey(sealKey []byte) (fsm.Secret, error) {
 	return fsm.Secret{ID: "STOKER" + strings.ToUpper(random(14)), Sealed: sealed}, nil
 }
 
-// random gives n lower-case base32 characters, 5 bits each.
-func random(n int) string {
-	raw := make([]byte, (n*5+7)/8)
-	rand.Read(raw) // never fails: it ends the process instead
-	return strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(raw))[:n]
-}
+// random gives n lower-case base32 characters, 5 bits each; 52 at most.
+func random(n int) string { return strings.ToLower((rand.Text() + rand.Text())[:n]) }
 
 // owner is whom everything belongs to, for clients that ask.
 type owner struct{ ID, DisplayName string }
@@ -396,12 +361,6 @@ func (c *call) deleteBucket() error {
 	return fail(BucketNotEmpty, "the cluster's only bucket stays; delete its objects instead")
 }
 
-// description is what a client says of an object beside its bytes, to be kept with it.
-type description struct {
-	contentType   string
-	meta, headers map[string]string
-}
-
 // metaPrefix is what the headers with a client's own metadata begin with.
 const metaPrefix = "x-amz-meta-"
 
@@ -409,10 +368,11 @@ const metaPrefix = "x-amz-meta-"
 // machine bounds all of them together.
 const maxContentType = 255
 
-func (c *call) description() (description, error) {
+// description is the request as an upload without its bytes: who sends it, and what the client says of the object, to be kept with it.
+func (c *call) description() (PutRequest, error) {
 	h := &c.http.Request.Header
-	w := description{contentType: string(h.ContentType())}
-	if len(w.contentType) > maxContentType {
+	w := PutRequest{Bucket: c.bucket, Key: c.key, ContentType: string(h.ContentType()), By: c.by(), KeyName: c.claim.Scope.name, RequestID: c.id}
+	if len(w.ContentType) > maxContentType {
 		return w, fail(InvalidArgument, "a content type has at most %d bytes", maxContentType)
 	}
 	keep := func(into *map[string]string, name, value string) {
@@ -422,7 +382,7 @@ func (c *call) description() (description, error) {
 		(*into)[name] = value
 	}
 	for _, name := range fsm.KeptHeaders() {
-		value := string(h.Peek(name))
+		value := c.header(name)
 		if name == fasthttp.HeaderContentEncoding {
 			var err error
 			if value, err = c.encoding(); err != nil {
@@ -430,7 +390,7 @@ func (c *call) description() (description, error) {
 			}
 		}
 		if value != "" {
-			keep(&w.headers, name, value)
+			keep(&w.Headers, name, value)
 		}
 	}
 	n := 0
@@ -439,13 +399,13 @@ func (c *call) description() (description, error) {
 		if !ok || own == "" {
 			continue
 		}
-		if before, twice := w.meta[own]; twice {
+		if before, twice := w.Meta[own]; twice {
 			value = []byte(before + "," + string(value))
 		}
 		if n += len(own) + len(value); n > 2<<10 {
 			return w, fail(MetadataTooLarge, "metadata has at most 2,048 bytes, names included")
 		}
-		keep(&w.meta, own, string(value))
+		keep(&w.Meta, own, string(value))
 	}
 	return w, nil
 }
@@ -454,10 +414,7 @@ func (c *call) description() (description, error) {
 // signed parameters put in their place.
 func (c *call) describe(o fsm.Object) error {
 	h := &c.http.Response.Header
-	h.SetContentType("binary/octet-stream") // S3's default
-	if o.ContentType != "" {
-		h.SetContentType(o.ContentType)
-	}
+	h.SetContentType(cmp.Or(o.ContentType, "binary/octet-stream")) // S3's default
 	for name, value := range o.Headers {
 		h.Set(name, value)
 	}
@@ -518,10 +475,7 @@ func (m *metrics) watch(r prometheus.Registerer, s *Store) {
 	gauge("stoker_blobs_unreferenced", "Files that no record refers to and that will be removed.", func(st DiskStatus) float64 { return float64(st.Unreferenced) })
 	gauge("stoker_blob_room_bytes", "Bytes that uploads may still take on this node.", func(st DiskStatus) float64 { return float64(st.Room) })
 	gauge("stoker_blob_scrubbed_timestamp_seconds", "When this node last had read all its blobs again; 0: never.", func(st DiskStatus) float64 {
-		if st.Scrub.Ended.IsZero() {
-			return 0
-		}
-		return float64(st.Scrub.Ended.Unix())
+		return float64(max(0, st.Scrub.Ended.Unix()))
 	})
 }
 
@@ -534,40 +488,26 @@ const (
 
 // pulse is what was last heard of a store outside.
 type pulse struct {
-	mu   sync.Mutex
-	at   time.Time
-	last error
-}
-
-func (p *pulse) note(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.at, p.last = time.Now(), err
-}
-
-// heard is the last word, if it is fresh.
-func (p *pulse) heard() (err error, fresh bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.last, !p.at.IsZero() && time.Since(p.at) < pulseLife
+	at  time.Time
+	err error
 }
 
 // Trouble says why the store cannot be used; "" when it can. It takes two
 // seconds at most.
 func (o *Outside) Trouble(ctx context.Context) string {
-	err, fresh := o.pulse.heard()
-	if !fresh {
+	last := o.pulse.Load()
+	if last == nil || time.Since(last.at) >= pulseLife {
 		ctx, cancel := context.WithTimeout(ctx, pulseWait)
 		defer cancel()
-		there, failed := o.core.BucketExists(ctx, o.bucket)
-		err = failed
+		there, err := o.core.BucketExists(ctx, o.bucket)
 		if err == nil && !there {
 			err = errors.New("there is no such bucket")
 		}
-		o.pulse.note(err)
+		last = &pulse{time.Now(), err}
+		o.pulse.Store(last)
 	}
-	if err == nil {
+	if last.err == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s cannot be used: %s", o, reason(err))
+	return fmt.Sprintf("%s cannot be used: %s", o, reason(last.err))
 }

@@ -77,6 +77,7 @@ func TestBlobOf_CopySharesTheFile(t *testing.T) {
 
 // A URL that one node signed is good on the others.
 func TestCluster_AnyNodesURL(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, 3, nil)
 	put := members[0].presign(t, "PUT", "etc/a", 0)
 	elsewhere := strings.Replace(put, members[0].base, members[2].base, 1)
@@ -154,6 +155,7 @@ func TestCluster_RefusedAtTheEnd(t *testing.T) {
 
 // A copy that rotted is never taken for a complete one.
 func TestCluster_DamagedCopy(t *testing.T) {
+	t.Parallel()
 	members := startCluster(t, 3, nil)
 	do(t, "PUT", members[0].presign(t, "PUT", "etc/a", 0), "body").want(t, 200, "")
 	o, err := members[0].store.Head(t.Context(), "photos", "etc/a")
@@ -269,8 +271,8 @@ func TestFetch_GoesOnElsewhere(t *testing.T) {
 	})
 	o, p := startOthers(t, map[string]http.Handler{"n2": breaks, "n3": nil})
 	sums := write(t, o.disks["n3"], someBlob, body)
-	members := p.byLikelihood(someBlob, []string{"n1", "n2"}, p.others())
-	r, err := p.fetchFrom(someBlob, sums.Size, sums.SHA256[:], 0, sums.Size, members, nil)
+	record := fsm.Object{Bucket: "photos", Key: photo, Upload: "u1", Size: sums.Size, SHA256: sums.SHA256[:], Nodes: []string{"n1", "n2"}}
+	r, err := (&Store{peers: p}).fetch(record, record, 0, sums.Size, p.holders(someBlob, record))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +287,8 @@ func TestFetch_GoesOnElsewhere(t *testing.T) {
 
 func TestFetch_NobodyHasIt(t *testing.T) {
 	_, p := startOthers(t, map[string]http.Handler{"n2": nil, "n3": nil})
-	_, err := p.fetchFrom(someBlob, 1, nil, 0, 1, p.others(), nil)
+	record := fsm.Object{Upload: "u1", Size: 1}
+	_, err := (&Store{peers: p}).fetch(record, record, 0, 1, p.others())
 	if err == nil || !strings.Contains(err.Error(), string(ServiceUnavailable)) {
 		t.Errorf("%v", err)
 	}
