@@ -8,12 +8,14 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/adhocore/gronx"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -52,7 +54,7 @@ func (k *Keeper) Start() {
 			if k.due() {
 				k.attempt(ctx)
 			}
-			k.pause(ctx)
+			wake.After(ctx, lookEvery)
 		}
 	})
 	k.Node.WhileRunning(k.tidyUp)
@@ -62,16 +64,7 @@ func (k *Keeper) Start() {
 func (k *Keeper) tidyUp(ctx context.Context) {
 	for ctx.Err() == nil {
 		k.tidy(ctx)
-		k.pause(ctx)
-	}
-}
-
-func (k *Keeper) pause(ctx context.Context) {
-	t := time.NewTimer(lookEvery)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+		wake.After(ctx, lookEvery)
 	}
 }
 
@@ -150,15 +143,12 @@ func (k *Keeper) make(ctx context.Context, place Place, b *fsm.Backup) error {
 	}
 	defer pinned.Close()
 	read, write := io.Pipe()
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		write.CloseWithError(pinned.Write(ctx, write))
-	}()
+	var writing sync.WaitGroup
+	writing.Go(func() { write.CloseWithError(pinned.Write(ctx, write)) })
 	name := FileName(time.Unix(0, b.At))
 	c, err := Save(ctx, place, name, read)
 	read.CloseWithError(io.ErrClosedPipe)
-	<-written
+	writing.Wait()
 	if err != nil {
 		return err
 	}
@@ -223,18 +213,8 @@ func (k *Keeper) mine(b fsm.Backup, place Place) bool {
 		return true
 	}
 	leader, _ := k.Node.Leader()
-	if leader != k.Node.ID() {
-		return false
-	}
-	if place.Shared() {
-		return true
-	}
-	for _, m := range k.Node.Members() {
-		if m.ID == b.Node {
-			return false
-		}
-	}
-	return true
+	gone := !slices.ContainsFunc(k.Node.Members(), func(m node.Seat) bool { return m.ID == b.Node })
+	return leader == k.Node.ID() && (place.Shared() || gone)
 }
 
 // Keys names the secrets that open the bucket: `stoker secret put` puts them.

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/store"
 )
@@ -137,13 +140,7 @@ func newBucket(rest string, s S3, transport http.RoundTripper) (*bucket, error) 
 	if name == "" {
 		return nil, errors.New("backup: write s3://bucket/prefix")
 	}
-	if s.Endpoint == "" {
-		s.Endpoint = "https://s3.amazonaws.com"
-	}
-	if s.Region == "" {
-		s.Region = "us-east-1"
-	}
-	u, err := url.Parse(s.Endpoint)
+	u, err := url.Parse(cmp.Or(s.Endpoint, "https://s3.amazonaws.com"))
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("backup: S3 endpoint %q: write scheme and host, as in https://s3.example.org", s.Endpoint)
 	}
@@ -151,7 +148,7 @@ func newBucket(rest string, s S3, transport http.RoundTripper) (*bucket, error) 
 		return nil, errors.New("backup: no keys for the bucket: `stoker secret put s3.backup.access_key` and `… s3.backup.secret_key` for the schedule, STOKER_BACKUP_S3_ACCESS_KEY and STOKER_BACKUP_S3_SECRET_KEY for this command")
 	}
 	client, err := minio.New(u.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, ""), Secure: u.Scheme == "https", Region: s.Region, MaxRetries: 5, Transport: transport,
+		Creds: credentials.NewStaticV4(s.AccessKey, s.SecretKey, ""), Secure: u.Scheme == "https", Region: cmp.Or(s.Region, "us-east-1"), MaxRetries: 5, Transport: transport,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("backup: %w", err)
@@ -159,12 +156,7 @@ func newBucket(rest string, s S3, transport http.RoundTripper) (*bucket, error) 
 	return &bucket{client: client, name: name, prefix: strings.Trim(prefix, "/")}, nil
 }
 
-func (b *bucket) String() string {
-	if b.prefix == "" {
-		return "s3://" + b.name
-	}
-	return "s3://" + b.name + "/" + b.prefix
-}
+func (b *bucket) String() string { return strings.TrimSuffix("s3://"+b.name+"/"+b.prefix, "/") }
 
 // Shared is true: a bucket is the same for all.
 func (b *bucket) Shared() bool { return true }
@@ -195,46 +187,13 @@ func FileName(now time.Time) string { return "stoker-" + now.UTC().Format("20060
 // Save puts a backup into a place. It reads along: what is not a whole archive
 // with all its hashes right never gets its name there.
 func Save(ctx context.Context, to Place, name string, from io.Reader) (Contents, error) {
-	c := &checking{from: from, done: make(chan struct{})}
 	read, write := io.Pipe()
-	c.copy = write
-	go func() {
-		defer close(c.done)
-		c.contents, c.err = Read(read, Visitor{})
-		read.CloseWithError(c.err) // what it has not read holds nobody up
-	}()
-	err := to.Put(ctx, name, c)
-	write.CloseWithError(io.ErrUnexpectedEOF) // no harm when all was read
-	<-c.done
-	if err == nil {
-		err = c.err
-	}
-	return c.contents, err
-}
-
-// checking ends like from, but with the archive's fault instead of EOF if it has one.
-type checking struct {
-	from io.Reader
-	copy *io.PipeWriter
-
-	done     chan struct{}
-	contents Contents
-	err      error
-}
-
-func (c *checking) Read(b []byte) (int, error) {
-	n, err := c.from.Read(b)
-	if n > 0 {
-		if _, bad := c.copy.Write(b[:n]); bad != nil {
-			<-c.done
-			return 0, c.err
-		}
-	}
-	if err == io.EOF {
-		c.copy.Close()
-		if <-c.done; c.err != nil {
-			return n, c.err
-		}
-	}
-	return n, err
+	var put errgroup.Group
+	put.Go(func() error {
+		defer read.Close() // what it has not read holds nobody up
+		return to.Put(ctx, name, read)
+	})
+	c, err := Read(bufio.NewReaderSize(io.TeeReader(from, write), 128<<10), Visitor{})
+	write.CloseWithError(err) // the place sees EOF only of a good archive
+	return c, cmp.Or(put.Wait(), err)
 }

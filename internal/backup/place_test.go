@@ -98,6 +98,7 @@ func TestBucket_allOrNothing(t *testing.T) {
 	gone := errors.New("the node went away")
 	for _, from := range []io.Reader{
 		bytes.NewReader(altered(t, whole, blobFolder)), io.MultiReader(bytes.NewReader(whole[:4000]), failing{gone}),
+		io.MultiReader(bytes.NewReader(whole[:4000]), failing{io.ErrUnexpectedEOF}), // as a download that breaks off; to minio-go it is a last part
 	} {
 		if _, err := Save(t.Context(), place, "bad.tar", from); err == nil {
 			t.Error("a broken archive was uploaded")

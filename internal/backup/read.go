@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"maps"
 	"strings"
 
 	"github.com/akfldk1028/stoker/internal/objects"
@@ -20,7 +21,7 @@ import (
 // be. What it leaves unread is read and checked all the same. Nil functions want
 // nothing.
 type Visitor struct {
-	State func(Manifest, io.Reader) error
+	State func(Manifest, int64, io.Reader) error
 	Blob  func(objects.Blob, int64, io.Reader) error
 }
 
@@ -72,8 +73,8 @@ type archive struct {
 }
 
 func (a *archive) read() error {
-	var manifest, list, end []byte
-	if err := a.small(manifestName, maxJSON, &manifest); err != nil {
+	manifest, err := a.small(manifestName, maxJSON)
+	if err != nil {
 		return err
 	}
 	if err := strict(manifest, &a.Manifest); err != nil {
@@ -86,7 +87,8 @@ func (a *archive) read() error {
 	if err := a.state(); err != nil {
 		return err
 	}
-	if err := a.small(listName, maxList, &list); err != nil {
+	list, err := a.small(listName, maxList)
+	if err != nil {
 		return err
 	}
 	if partOf(list) != m.List {
@@ -98,7 +100,8 @@ func (a *archive) read() error {
 	if err := a.blobs(); err != nil {
 		return err
 	}
-	if err := a.body(maxJSON, &end); err != nil {
+	end, err := a.body(maxJSON)
+	if err != nil {
 		return err
 	}
 	a.ended = true
@@ -130,29 +133,25 @@ func (a *archive) next() (*tar.Header, error) {
 }
 
 // small reads a member of that name into memory.
-func (a *archive) small(name string, limit int64, into *[]byte) error {
+func (a *archive) small(name string, limit int64) ([]byte, error) {
 	a.at = name
 	h, err := a.next()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if h.Name != name {
-		return fmt.Errorf("is there where %s should be: this is no backup of Stoker", name)
+		return nil, fmt.Errorf("is there where %s should be: this is no backup of Stoker", name)
 	}
-	return a.body(limit, into)
+	return a.body(limit)
 }
 
-func (a *archive) body(limit int64, into *[]byte) error {
+func (a *archive) body(limit int64) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(a.tar, limit+1))
-	if err != nil {
-		return err
-	}
 	if int64(len(b)) > limit {
-		return fmt.Errorf("is longer than %d bytes", limit)
+		return nil, fmt.Errorf("is longer than %d bytes", limit)
 	}
-	*into = b
 	a.in.pad()
-	return nil
+	return b, err
 }
 
 func (a *archive) state() error {
@@ -164,18 +163,14 @@ func (a *archive) state() error {
 	if h.Name != stateName || h.Size != a.Manifest.State.Bytes {
 		return fmt.Errorf("%d bytes, %s says %s of %d", h.Size, manifestName, stateName, a.Manifest.State.Bytes)
 	}
-	var fn func(io.Reader) error
-	if a.visit.State != nil {
-		fn = func(r io.Reader) error { return a.visit.State(a.Manifest, r) }
-	}
-	return a.checked(h.Size, a.Manifest.State.SHA256, fn)
+	return checked(a, a.Manifest, h.Size, a.Manifest.State.SHA256, a.visit.State)
 }
 
 // checked hands a member over and reads what is left of it.
-func (a *archive) checked(size int64, sum string, fn func(io.Reader) error) error {
+func checked[T any](a *archive, member T, size int64, sum string, fn func(T, int64, io.Reader) error) error {
 	r := &summed{r: a.tar, left: size, sum: sha256.New(), want: sum}
 	if fn != nil {
-		if err := fn(r); err != nil {
+		if err := fn(member, size, r); err != nil {
 			return err
 		}
 	}
@@ -198,10 +193,7 @@ func (a *archive) readList(list []byte) error {
 	if len(a.left) != a.Manifest.Blobs.Count {
 		return fmt.Errorf("lists %d blobs, %s says %d", len(a.left), manifestName, a.Manifest.Blobs.Count)
 	}
-	a.list = make(map[objects.Blob]string, len(a.left))
-	for b, sum := range a.left {
-		a.list[b] = sum
-	}
+	a.list = maps.Clone(a.left)
 	return nil
 }
 
@@ -222,11 +214,7 @@ func (a *archive) blobs() error {
 			return fmt.Errorf("is not in %s, or came already", listName)
 		}
 		delete(a.left, b)
-		var fn func(io.Reader) error
-		if a.visit.Blob != nil {
-			fn = func(r io.Reader) error { return a.visit.Blob(b, h.Size, r) }
-		}
-		if err := a.checked(h.Size, sum, fn); err != nil {
+		if err := checked(a, b, h.Size, sum, a.visit.Blob); err != nil {
 			return err
 		}
 	}
@@ -267,14 +255,10 @@ func strict(text []byte, into any) error {
 	if err := json.Unmarshal(text, into); err != nil {
 		return err
 	}
-	for _, indent := range []string{"", "  "} {
-		again, err := json.Marshal(into)
-		if indent != "" {
-			again, err = json.MarshalIndent(into, "", indent)
-		}
-		if err == nil && bytes.Equal(again, text) {
-			return nil
-		}
+	compact, _ := json.Marshal(into) // what fails is equal to no JSON
+	indented, _ := json.MarshalIndent(into, "", "  ")
+	if bytes.Equal(compact, text) || bytes.Equal(indented, text) {
+		return nil
 	}
 	return errors.New("is not as this program writes it: it was altered, or comes from a newer version")
 }
@@ -311,10 +295,8 @@ func (s *source) Read(b []byte) (int, error) {
 		return n, err
 	}
 	zeros := min(int64(n), s.padding)
-	for _, c := range b[:zeros] {
-		if c != 0 {
-			return 0, errPadding
-		}
+	if len(bytes.TrimLeft(b[:zeros], "\x00")) > 0 {
+		return 0, errPadding
 	}
 	s.padding -= zeros
 	s.head = append(s.head, b[zeros:n]...)

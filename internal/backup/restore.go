@@ -1,8 +1,6 @@
 package backup
 
 import (
-	"bytes"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -113,24 +111,21 @@ func (b *builder) build(r io.Reader) (err error) {
 		}
 		b.disks = append(b.disks, disk)
 	}
-	b.done.Contents, err = Read(r, Visitor{State: b.state, Blob: b.place})
-	if err != nil {
+	if b.done.Report, err = b.read(r, Visitor{State: b.state, Blob: b.place}); err != nil {
 		return err
 	}
-	if err := b.listed(b.done.Contents); err != nil {
-		return err
+	for name, sum := range b.done.list {
+		if err := b.gather(name, sum); err != nil {
+			return err
+		}
 	}
-	b.done.Check = b.found
-	b.done.Index, b.done.Hash = b.rest.Identity()
-	if err := b.gather(); err != nil {
-		return err
-	}
+	slices.Sort(b.done.Missing)
 	b.done.Blobs = len(b.placed)
 	return b.begin()
 }
 
-func (b *builder) state(m Manifest, r io.Reader) error {
-	if err := b.load(m, r); err != nil {
+func (b *builder) state(m Manifest, size int64, r io.Reader) error {
+	if err := b.load(m, size, r); err != nil {
 		return err
 	}
 	return b.rest.Opens(b.SealKeys...)
@@ -161,46 +156,19 @@ func (b *builder) place(name objects.Blob, size int64, r io.Reader) error {
 	return nil
 }
 
-// gather looks for what was not in the archive.
-func (b *builder) gather() error {
-	for name, sum := range b.done.list {
-		if b.placed[name] {
-			continue
-		}
-		found := false
-		for _, dir := range b.BlobsFrom {
-			ok, err := b.take(dir, name, sum)
-			if err != nil {
-				return err
-			}
-			if found = ok; found {
-				break
-			}
-		}
-		if !found {
-			b.done.Missing = append(b.done.Missing, name)
+// gather places a blob that was not in the archive out of the first old node's folder that has it whole.
+func (b *builder) gather(name objects.Blob, sum string) error {
+	if b.placed[name] {
+		return nil
+	}
+	want, _ := hex.DecodeString(sum) // what is no hash fits no file
+	for _, dir := range b.BlobsFrom {
+		if f, size, err := objects.OpenIntact(dir, name, want); err == nil {
+			return errors.Join(b.place(name, size, f), f.Close())
 		}
 	}
-	slices.Sort(b.done.Missing)
+	b.done.Missing = append(b.done.Missing, name)
 	return nil
-}
-
-// take places a blob out of an old node's folder, if it is there and whole.
-func (b *builder) take(dir string, name objects.Blob, sum string) (bool, error) {
-	f, err := objects.OpenBlob(dir, name)
-	if err != nil {
-		return false, nil
-	}
-	defer f.Close()
-	h := sha256.New()
-	size, err := io.Copy(h, f)
-	if want, _ := hex.DecodeString(sum); err != nil || !bytes.Equal(h.Sum(nil), want) {
-		return false, nil // damaged there: another folder may have it
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return false, fmt.Errorf("backup: %w", err)
-	}
-	return true, b.place(name, size, f)
 }
 
 // begin makes the state that of another epoch, the same on all nodes.

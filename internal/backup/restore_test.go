@@ -98,6 +98,7 @@ func TestRestore_referenced(t *testing.T) {
 // TestRestore_refuses: a folder with data, a running node, another seal key, a
 // torn archive; and nothing is left of the attempt.
 func TestRestore_refuses(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, "n1", t.TempDir())
 	h.populate(1)
 	whole := h.archive(Included)

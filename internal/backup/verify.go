@@ -27,14 +27,7 @@ func Verify(r io.Reader, tmp string) (Report, error) {
 		return Report{}, err
 	}
 	defer s.Close()
-	var report Report
-	report.Contents, err = Read(r, Visitor{State: s.load})
-	if err != nil {
-		return report, err
-	}
-	report.Check = s.found
-	report.Index, report.Hash = s.rest.Identity()
-	return report, s.listed(report.Contents)
+	return s.read(r, Visitor{State: s.load})
 }
 
 // staged is the state of an archive, restored beside everything else.
@@ -64,7 +57,7 @@ func (s *staged) Close() {
 }
 
 // load restores the state and holds it against the manifest and the rules.
-func (s *staged) load(m Manifest, r io.Reader) error {
+func (s *staged) load(m Manifest, _ int64, r io.Reader) error {
 	if err := s.rest.Load(r); err != nil {
 		return err
 	}
@@ -83,14 +76,19 @@ func (s *staged) load(m Manifest, r io.Reader) error {
 	return nil
 }
 
-// listed: each blob that the state refers to is in the list.
-func (s *staged) listed(c Contents) error {
+// read reads an archive with a visitor that loads the state. Each blob that the state refers to must be in the list.
+func (s *staged) read(r io.Reader, visit Visitor) (c Report, err error) {
+	if c.Contents, err = Read(r, visit); err != nil {
+		return c, err
+	}
+	c.Check = s.found
+	c.Index, c.Hash = s.rest.Identity()
 	v := s.rest.View()
 	defer v.Close()
 	for o := range v.Objects() {
 		if sum, ok := c.list[objects.BlobOf(o)]; !ok || sum != fmt.Sprintf("%x", o.SHA256) {
-			return fmt.Errorf("backup: the record of %s refers to blob %s, which is not in %s with that hash", o.Key, objects.BlobOf(o), listName)
+			return c, fmt.Errorf("backup: the record of %s refers to blob %s, which is not in %s with that hash", o.Key, objects.BlobOf(o), listName)
 		}
 	}
-	return nil
+	return c, nil
 }
