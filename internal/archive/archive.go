@@ -1,11 +1,14 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"slices"
+	"sort"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,22 +59,10 @@ func (a *Archive) Job(v *fsm.View, id string) (job fsm.ArchivedJob, ok bool, err
 		return job, false, nil
 	}
 	job.Segment = s
-	err = a.with(v, s, func(f file) error {
-		d, err := a.directory(s, f)
-		if err != nil {
-			return err
-		}
-		at, ok := d.find(id)
-		if !ok {
-			return errMissing
-		}
-		block, err := f.unpack(d.Blocks[at.Block])
-		if err != nil {
-			return err
-		}
-		job.JobRecord, err = at.parse(block)
-		return err
-	})
+	list, err := read(context.Background(), a, v, s, func(d directory) ([]record, error) { return d.find(id) }, record.parse)
+	if err == nil {
+		job.JobRecord = list[0]
+	}
 	return job, true, err
 }
 
@@ -87,85 +78,71 @@ func (a *Archive) Jobs(ctx context.Context, v *fsm.View, id string, segment uint
 			return
 		}
 		for s := range v.Segments() {
-			if segment != 0 && s.Number != segment {
+			if segment != 0 && s.Number != segment || s.Archived == 0 {
 				continue
 			}
-			if ctx.Err() != nil {
-				yield(fsm.ArchivedJob{Segment: s}, ctx.Err())
-				return
-			}
-			jobs, err := a.jobs(ctx, v, s)
-			for _, j := range jobs {
+			list, err := read(ctx, a, v, s, func(d directory) ([]record, error) {
+				return slices.DeleteFunc(slices.Clone(d.Jobs), func(r record) bool { return !r.moved(v, s) }), nil
+			}, record.parse)
+			for _, j := range list {
 				if !yield(fsm.ArchivedJob{JobRecord: j, Segment: s}, nil) {
 					return
 				}
 			}
-			if err != nil && !yield(fsm.ArchivedJob{Segment: s}, err) {
+			if err != nil && (!yield(fsm.ArchivedJob{Segment: s}, err) || ctx.Err() != nil) {
 				return
 			}
 		}
 	}
 }
 
-// jobs reads those that have moved into a segment: what else is in the file is in
+// moved reports whether a job has moved into a segment: what else is in the file is in
 // the state still, or in another segment.
-func (a *Archive) jobs(ctx context.Context, v *fsm.View, s fsm.ArchiveSegment) (list []fsm.JobRecord, err error) {
-	if s.Archived == 0 {
-		return nil, nil
-	}
+func (r record) moved(v *fsm.View, s fsm.ArchiveSegment) bool {
+	in, _, ok := v.Archived(r.Job)
+	return ok && in.Number == s.Number
+}
+
+// read parses the records that choose picks out of a segment's directory, in the order of the blocks, each of which is unpacked once.
+func read[R interface{ where() place }, T any](ctx context.Context, a *Archive, v *fsm.View, s fsm.ArchiveSegment,
+	choose func(directory) ([]R, error), parse func(R, []byte) (T, error),
+) (list []T, err error) {
 	err = a.with(v, s, func(f file) error {
 		list = nil
-		return each(ctx, f, func(d directory) []record { return d.Jobs }, record.where, func(r record) bool {
-			in, _, ok := v.Archived(r.Job)
-			return ok && in.Number == s.Number
-		}, func(r record, block []byte) error {
-			j, err := r.parse(block)
-			list = append(list, j)
+		d, err := a.directory(s, f)
+		if err != nil {
 			return err
-		})
+		}
+		chosen, err := choose(d)
+		if err != nil {
+			return err
+		}
+		sort.SliceStable(chosen, func(i, j int) bool { return chosen[i].where().Block < chosen[j].where().Block })
+		var block []byte
+		for i, r := range chosen {
+			if at := r.where().Block; i == 0 || at != chosen[i-1].where().Block {
+				if block, err = f.unpack(d.Blocks[at]); err != nil || ctx.Err() != nil {
+					return cmp.Or(ctx.Err(), err)
+				}
+			}
+			raw, err := r.where().cut(block)
+			if err != nil {
+				return err
+			}
+			one, err := parse(r, raw)
+			if err != nil {
+				return err
+			}
+			list = append(list, one)
+		}
+		return nil
 	})
 	return list, err
 }
 
-// each reads what is wanted of a file, block by block.
-func each[T any](ctx context.Context, f file, all func(directory) []T, where func(T) place, wanted func(T) bool, read func(T, []byte) error) error {
-	d, err := f.directory()
-	if err != nil {
-		return err
-	}
-	inBlock := make([][]T, len(d.Blocks))
-	for _, one := range all(d) {
-		if b := where(one).Block; wanted(one) {
-			inBlock[b] = append(inBlock[b], one)
-		}
-	}
-	for i, list := range inBlock {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if len(list) == 0 {
-			continue
-		}
-		block, err := f.unpack(d.Blocks[i])
-		if err != nil {
-			return err
-		}
-		for _, one := range list {
-			if err := read(one, block); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 func (p place) where() place { return p }
 
-func (r record) parse(block []byte) (fsm.JobRecord, error) {
-	raw, err := r.cut(block)
-	if err != nil {
-		return fsm.JobRecord{}, err
-	}
+func (r record) parse(raw []byte) (fsm.JobRecord, error) {
 	j, err := fsm.ParseJobRecord(raw)
 	if err == nil && j.Job.ID != r.Job {
 		err = errDamaged
@@ -211,12 +188,8 @@ func (a *Archive) with(v *fsm.View, s fsm.ArchiveSegment, read func(file) error)
 		return &Unreadable{s, errors.Join(err, second)}
 	}
 	defer whole.Close()
-	at, ok := whole.(io.ReaderAt)
-	if !ok {
-		return &Unreadable{s, err}
-	}
 	if err := read(file{o.Size, func(off, n int64) (io.ReadCloser, error) {
-		return io.NopCloser(io.NewSectionReader(at, off, n)), nil
+		return io.NopCloser(io.NewSectionReader(whole, off, n)), nil
 	}}); err != nil {
 		return &Unreadable{s, err}
 	}

@@ -21,6 +21,7 @@ import (
 // in a restored cluster. One without names them among what is missing, and the restored
 // cluster says so when it is asked for such a job or booking, and goes on.
 func TestBackup(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 5)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/node"
@@ -14,7 +13,7 @@ import (
 
 // compact rewrites the segments that have records to which no row leads, so that nothing of a deleted user stays in a file. One that
 // cannot be read keeps nobody from the others.
-func (k *Keeper) compact(ctx context.Context) (wait time.Duration, err error) {
+func (k *Keeper) compact(ctx context.Context) (err error) {
 	var sparse []fsm.ArchiveSegment
 	v := k.Node.View()
 	for s := range v.Segments() {
@@ -28,7 +27,7 @@ func (k *Keeper) compact(ctx context.Context) (wait time.Duration, err error) {
 			err = errors.Join(err, fmt.Errorf("archive: compact segment %d: %w", s.Number, failed))
 		}
 	}
-	return lookEvery, err
+	return err
 }
 
 func (k *Keeper) rewrite(ctx context.Context, s fsm.ArchiveSegment) error {
@@ -37,22 +36,19 @@ func (k *Keeper) rewrite(ctx context.Context, s fsm.ArchiveSegment) error {
 	c := fsm.CompactSegment{Old: s.Key, New: next.Key}
 	var w *writer
 	v := k.Node.View()
-	err := New(k.Objects).with(v, s, func(f file) (err error) {
-		if w, err = newWriter(); err != nil {
-			return err
-		}
-		c.Dropped = nil
-		return each(ctx, f, func(d directory) []record { return d.Jobs }, record.where, func(r record) bool {
-			in, _, _ := v.Archived(r.Job)
-			if in.Number != s.Number {
+	_, err := read(ctx, New(k.Objects), v, s, func(d directory) (stay []record, _ error) {
+		w, c.Dropped = newWriter(), nil // a damaged copy is read again
+		for _, r := range d.Jobs {
+			if r.moved(v, s) {
+				stay = append(stay, r)
+			} else {
 				c.Dropped = append(c.Dropped, r.Job)
 			}
-			return in.Number == s.Number
-		}, func(r record, block []byte) error {
-			raw, err := r.cut(block)
-			w.add(r.Job, raw)
-			return err
-		})
+		}
+		return stay, nil
+	}, func(r record, raw []byte) (struct{}, error) {
+		w.add(r.Job, raw)
+		return struct{}{}, nil
 	})
 	v.Close()
 	if err != nil {

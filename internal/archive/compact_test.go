@@ -9,6 +9,7 @@ import (
 
 // TestCompact: the records of a deleted user go from a segment's file, and the others stay.
 func TestCompact(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	for i, user := range []string{"u1", "u2"} {
 		apply(m, fsm.SignIn{NewID: user})

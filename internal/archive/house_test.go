@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -18,7 +19,10 @@ import (
 )
 
 // TestMain: no test has changed what the machine reads.
-func TestMain(m *testing.M) { os.Exit(fsm.Intact(m.Run)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the tests wait for elections, not for cores; -parallel overrides it
+	os.Exit(fsm.Intact(m.Run))
+}
 
 var sealKey = bytes.Repeat([]byte{7}, 32)
 

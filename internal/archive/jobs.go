@@ -9,33 +9,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
-	"github.com/akfldk1028/stoker/node"
 )
-
-// batch is what goes into one segment of jobs.
-type batch struct {
-	row    fsm.ArchiveSegment
-	hashes []fsm.RecordHash
-	sizes  []int // of the records
-	bytes  int   // of them all
-	file   []byte
-}
-
-// moveJobs moves the jobs that there are into one segment.
-func (k *Keeper) moveJobs(ctx context.Context) (wait time.Duration, err error) {
-	b, wait, err := k.look(ctx)
-	if err != nil || b == nil {
-		return wait, err
-	}
-	if err := k.write(ctx, &b.row, b.file); err != nil {
-		return wait, err
-	}
-	moved, err := k.move(ctx, b)
-	if b.full() && moved > 0 {
-		wait = 0 // there may be more
-	}
-	return wait, err
-}
 
 // look gives what is to be moved now, nil if nothing is.
 func (k *Keeper) look(ctx context.Context) (b *batch, wait time.Duration, err error) {
@@ -65,8 +39,6 @@ func (k *Keeper) look(ctx context.Context) (b *batch, wait time.Duration, err er
 	b, err = pack(ctx, v, list)
 	return b, wait, err
 }
-
-func (b *batch) full() bool { return len(b.hashes) == fullJobs || b.bytes >= fullBytes }
 
 // ready lists jobs that are old enough and free to leave, the oldest first and no more
 // than fill a segment, and says how late the latest of them is.
@@ -103,22 +75,20 @@ func (k *Keeper) ready(ctx context.Context, v *fsm.View, keep *fsm.Retention, fr
 }
 
 // pack makes a segment of jobs, until it is full.
-func pack(ctx context.Context, v *fsm.View, list []fsm.Job) (*batch, error) {
-	w, err := newWriter()
-	if err != nil {
-		return nil, err
-	}
-	b := &batch{row: fsm.ArchiveSegment{
+func pack(ctx context.Context, v *fsm.View, list []fsm.Job) (b *batch, err error) {
+	w, size := newWriter(), 0
+	b = &batch{what: "jobs", row: fsm.ArchiveSegment{
 		Key: fmt.Sprintf("jobs/%016x-%s", list[0].Index, strings.ToLower(rand.Text())), From: list[0].CreatedAt, To: list[0].CreatedAt,
 	}}
 	for _, j := range list {
-		if b.full() || ctx.Err() != nil {
+		if b.full || ctx.Err() != nil {
 			break
 		}
 		raw := v.JobRecord(j.ID)
 		w.add(j.ID, raw)
 		b.hashes = append(b.hashes, fsm.RecordHash{Job: j.ID, SHA256: sha256.Sum256(raw)})
-		b.sizes, b.bytes = append(b.sizes, len(raw)), b.bytes+len(raw)
+		b.sizes, size = append(b.sizes, len(raw)), size+len(raw)
+		b.full = len(b.hashes) == fullJobs || size >= fullBytes
 		b.row.From, b.row.To = min(b.row.From, j.CreatedAt), max(b.row.To, j.CreatedAt)
 	}
 	if ctx.Err() != nil {
@@ -127,15 +97,4 @@ func pack(ctx context.Context, v *fsm.View, list []fsm.Job) (*batch, error) {
 	b.row.Jobs = len(b.hashes)
 	b.file, err = w.finish()
 	return b, err
-}
-
-// move has the machine take the jobs out of the state, a few at a time.
-func (k *Keeper) move(ctx context.Context, b *batch) (moved int, err error) {
-	return k.takeOut(ctx, "jobs", b.row, b.sizes, func(from, to int, kept map[fsm.Bond]int) (int, error) {
-		r, err := node.Apply(ctx, k.Node, fsm.ArchiveJobs{Segment: b.row, Jobs: b.hashes[from:to]}, node.By("system"))
-		for _, one := range r.Answer.Kept {
-			kept[one.Why]++
-		}
-		return r.Answer.Archived, err
-	})
 }

@@ -2,13 +2,17 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -56,17 +60,12 @@ func (k *Keeper) Start() {
 	if k.Now == nil {
 		k.Now = time.Now
 	}
-	if k.Log == nil {
-		k.Log = slog.New(slog.DiscardHandler)
-	}
+	k.Log = cmp.Or(k.Log, slog.New(slog.DiscardHandler))
 	watch(k.Node)
 	k.deployed = make(chan struct{}, 1)
 	k.Node.Subscribe(func(c fsm.Changes) {
 		if c.Settings || c.Restored || c.Accounts {
-			select {
-			case k.deployed <- struct{}{}:
-			default:
-			}
+			wake.Signal(k.deployed)
 		}
 	})
 	k.Node.WhileLeader("archive", func(ctx context.Context, _ uint64) {
@@ -77,13 +76,7 @@ func (k *Keeper) Start() {
 				k.Log.Warn("nothing was archived; it is tried again", "err", err)
 				wait = max(wait, idle)
 			}
-			t := time.NewTimer(wait)
-			select {
-			case <-t.C:
-			case <-k.deployed:
-			case <-ctx.Done():
-			}
-			t.Stop()
+			wake.Within(ctx, k.deployed, wait)
 		}
 	})
 }
@@ -92,13 +85,37 @@ func (k *Keeper) Start() {
 // bookings behind it. wait is how long nothing needs to be looked at.
 func (k *Keeper) round(ctx context.Context) (wait time.Duration, err error) {
 	wait = lookEvery
-	for _, move := range []func(context.Context) (time.Duration, error){k.moveJobs, k.moveBookings, k.compact} {
-		again, err := move(ctx)
+	for _, look := range []func(context.Context) (*batch, time.Duration, error){k.look, k.lookOn} {
+		b, again, err := look(ctx)
 		if wait = min(wait, again); err != nil {
 			return wait, err
 		}
+		if b == nil {
+			continue
+		}
+		if err := k.write(ctx, &b.row, b.file); err != nil {
+			return wait, err
+		}
+		moved, err := k.move(ctx, b)
+		if b.full && moved > 0 {
+			wait = 0
+		}
+		if err != nil {
+			return wait, err
+		}
 	}
-	return wait, nil
+	return wait, k.compact(ctx)
+}
+
+// batch is what goes into one segment.
+type batch struct {
+	what      string // "jobs", which have hashes, or "bookings", which have stretches
+	row       fsm.ArchiveSegment
+	hashes    []fsm.RecordHash
+	stretches []fsm.Stretch
+	sizes     []int // of the records, or more where it is their rows that cost
+	file      []byte
+	full      bool // there may be more
 }
 
 // tidy deletes segments that nothing has moved into.
@@ -128,34 +145,40 @@ func (k *Keeper) write(ctx context.Context, row *fsm.ArchiveSegment, file []byte
 	return nil
 }
 
-// takeOut has what is in a segment taken out of the state by entries that apply proposes, and logs how much that was and why some
+// move has the machine take what is in a segment out of the state, a few at a time, and logs how much that was and why some
 // had to stay.
-func (k *Keeper) takeOut(ctx context.Context, what string, row fsm.ArchiveSegment, sizes []int, apply func(from, to int, kept map[fsm.Bond]int) (int, error)) (moved int, err error) {
+func (k *Keeper) move(ctx context.Context, b *batch) (moved int, err error) {
 	kept := map[fsm.Bond]int{}
-	err = inSteps(ctx, sizes, func(from, to int) error {
-		n, err := apply(from, to, kept)
-		moved += n
+	err = inSteps(ctx, b.sizes, func(from, to int) error {
+		if b.hashes != nil {
+			r, err := node.Apply(ctx, k.Node, fsm.ArchiveJobs{Segment: b.row, Jobs: b.hashes[from:to]}, node.By("system"))
+			for _, one := range r.Answer.Kept {
+				kept[one.Why]++
+			}
+			moved += r.Answer.Archived
+			return err
+		}
+		r, err := node.Apply(ctx, k.Node, fsm.FoldLedger{Segment: b.row, Stretches: b.stretches[from:to]}, node.By("system"))
+		for _, one := range r.Answer.Kept {
+			kept[one.Why]++
+		}
+		moved += r.Answer.Bookings
 		return err
 	})
 	if err != nil {
-		return moved, fmt.Errorf("archive: move %s into %s: %w", what, row.Key, err)
+		return moved, fmt.Errorf("archive: move %s into %s: %w", b.what, b.row.Key, err)
 	}
-	k.Log.Info(what+" were archived", "segment", row.Key, what, moved, "bytes", row.Bytes, "kept", kept)
+	k.Log.Info(b.what+" were archived", "segment", b.row.Key, b.what, moved, "bytes", b.row.Bytes, "kept", kept)
 	return moved, nil
 }
 
 // inSteps has entries applied for records of such sizes, one behind the other, each
 // for as many as may go together.
 func inSteps(ctx context.Context, sizes []int, apply func(from, to int) error) error {
-	pause := time.NewTicker(stepPause)
-	defer pause.Stop()
+	pace := rate.NewLimiter(rate.Every(stepPause), 1)
 	for from := 0; from < len(sizes); {
-		if from > 0 {
-			select {
-			case <-pause.C:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		if err := pace.Wait(ctx); err != nil {
+			return err
 		}
 		to, size := from, 0
 		for to < len(sizes) && to-from < stepJobs && (to == from || size+sizes[to] <= stepBytes) {

@@ -20,6 +20,7 @@ var discard = slog.New(slog.DiscardHandler)
 // TestKeeper: what has ended for long enough moves, what has not stays, and
 // nobody's credits change.
 func TestKeeper(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 30)
@@ -70,6 +71,7 @@ func TestKeeper(t *testing.T) {
 
 // TestKeeper_outOfOrder: a job whose time is later than that of its neighbours keeps nobody behind it.
 func TestKeeper_outOfOrder(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	ahead := time.Now().Add(365 * 24 * time.Hour).UnixNano()
@@ -88,6 +90,7 @@ func TestKeeper_outOfOrder(t *testing.T) {
 // TestKeeper_forEver: what stays for ever is passed over once, and what comes
 // behind it leaves all the same; other settings are heeded at once.
 func TestKeeper_forEver(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 5)
@@ -110,6 +113,7 @@ func TestKeeper_forEver(t *testing.T) {
 
 // TestKeeper_objects: a job stays until retention has forgotten its pictures.
 func TestKeeper_objects(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	s := m.view().Settings()
 	s.Retention = &fsm.Retention{Inputs: fsm.Keep{Canceled: int64(48 * time.Hour)}, Records: fsm.Keep{Canceled: int64(time.Hour)}}
@@ -139,6 +143,7 @@ func TestKeeper_objects(t *testing.T) {
 
 // TestKeeper_fullDisk: where no segment can be written nothing leaves the state.
 func TestKeeper_fullDisk(t *testing.T) {
+	t.Parallel()
 	m := startCluster(t, 1, 1<<60)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 3)
@@ -155,6 +160,7 @@ func TestKeeper_fullDisk(t *testing.T) {
 // leaves a file behind. The next one deletes it and writes its own; every job is
 // in one place at any time.
 func TestKeeper_lostLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	first := c.leader(t)
 	apply(first, fsm.SignIn{NewID: "u1"})
@@ -186,6 +192,7 @@ func TestKeeper_lostLeader(t *testing.T) {
 // TestKeeper_halfMoved: of two leaders that both have a segment of the same jobs
 // each job is moved by one.
 func TestKeeper_halfMoved(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 10)
@@ -224,6 +231,7 @@ func TestKeeper_halfMoved(t *testing.T) {
 // one; where no node has a good one the error names the segment, and the others
 // are read all the same.
 func TestArchive_damaged(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c.leader(t)
 	apply(m, fsm.SignIn{NewID: "u1"})
@@ -288,6 +296,7 @@ func damage(t *testing.T, m *member, o fsm.Object) {
 
 // TestKeeper_start: the duty runs by itself where the leader is.
 func TestKeeper_start(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
@@ -304,6 +313,7 @@ func TestKeeper_start(t *testing.T) {
 // TestKeeper_deployed: other settings are heeded when they are deployed, however long nothing would have been looked at under the
 // old ones. An operator who shortens how long jobs stay need not wait for it.
 func TestKeeper_deployed(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.canceled("u1", 0, 4)
@@ -326,6 +336,7 @@ func TestKeeper_deployed(t *testing.T) {
 // TestKeeper_lostHalfway: a leader that is lost when some of a segment's jobs have
 // moved leaves the others in the state, and the next one writes them anew.
 func TestKeeper_lostHalfway(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	const jobs = 3*stepJobs + 1

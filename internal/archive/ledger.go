@@ -7,11 +7,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
-	"github.com/akfldk1028/stoker/node"
 )
 
 // Stretch reads bookings that have left the state of the view, oldest first. A
@@ -21,109 +21,59 @@ func (a *Archive) Stretch(v *fsm.View, want fsm.BroughtForward) (list []fsm.Ledg
 	if !ok {
 		return nil, &Unreadable{fsm.ArchiveSegment{Number: want.Segment}, errMissing}
 	}
-	err = a.with(v, s, func(f file) error {
-		d, err := a.directory(s, f)
-		if err != nil {
-			return err
-		}
-		at, ok := d.findStretch(want.User, want.Mark())
-		if !ok {
-			return errMissing
-		}
-		block, err := f.unpack(d.Blocks[at.Block])
-		if err != nil {
-			return err
-		}
-		list, err = at.parse(block, want)
-		return err
-	})
-	return list, err
+	return a.bookings(context.Background(), v, s, func(d directory) ([]stretch, error) { return d.findStretch(want.User, want.Mark()) })
 }
 
 // Bookings gives all bookings of the archive in the view, segment by segment; with a
 // user those of that one, with a number those of one segment. A segment that cannot be
 // read is an error in between; the others follow it. ctx ends the walk.
 func (a *Archive) Bookings(ctx context.Context, v *fsm.View, user string, segment uint64) iter.Seq2[fsm.ArchivedBooking, error] {
-	walk := a.bySegment(ctx, v, segment)
-	if user != "" {
-		walk = a.byUser(ctx, v, user)
-	}
 	return func(yield func(fsm.ArchivedBooking, error) bool) {
-		for in, list := range walk {
-			for _, e := range list.entries {
+		give := func(in uint64, list []fsm.LedgerEntry, err error) (more bool) {
+			for _, e := range list {
 				if !yield(fsm.ArchivedBooking{LedgerEntry: e, Segment: in}, nil) {
-					return
+					return false
 				}
 			}
-			if list.err != nil && !yield(fsm.ArchivedBooking{Segment: in}, list.err) {
-				return
-			}
+			err = cmp.Or(ctx.Err(), err)
+			return err == nil || yield(fsm.ArchivedBooking{Segment: in}, err) && ctx.Err() == nil
 		}
-	}
-}
-
-// booked is what was read, and why not all of it.
-type booked struct {
-	entries []fsm.LedgerEntry
-	err     error
-}
-
-func (a *Archive) byUser(ctx context.Context, v *fsm.View, user string) iter.Seq2[uint64, booked] {
-	return func(yield func(uint64, booked) bool) {
-		for f := range v.BroughtForward(user) {
-			if ctx.Err() != nil {
-				yield(f.Segment, booked{err: ctx.Err()})
-				return
+		if user != "" {
+			for f := range v.BroughtForward(user) {
+				if list, err := a.Stretch(v, f); !give(f.Segment, list, err) {
+					break
+				}
 			}
-			list, err := a.Stretch(v, f)
-			if !yield(f.Segment, booked{list, err}) {
-				return
-			}
+			return
 		}
-	}
-}
-
-func (a *Archive) bySegment(ctx context.Context, v *fsm.View, segment uint64) iter.Seq2[uint64, booked] {
-	return func(yield func(uint64, booked) bool) {
 		for s := range v.Segments() {
 			if segment != 0 && s.Number != segment || s.Folded == 0 {
 				continue
 			}
-			if ctx.Err() != nil {
-				yield(s.Number, booked{err: ctx.Err()})
-				return
-			}
-			list, err := a.bookings(ctx, v, s)
-			if !yield(s.Number, booked{list, err}) {
+			list, err := a.bookings(ctx, v, s, func(d directory) ([]stretch, error) {
+				return slices.DeleteFunc(slices.Clone(d.Stretches), func(one stretch) bool {
+					in, ok := v.Forward(one.User, one.last())
+					return !ok || in.Segment != s.Number
+				}), nil
+			})
+			if !give(s.Number, list, err) {
 				return
 			}
 		}
 	}
 }
 
-// bookings reads those that have moved into a segment.
-func (a *Archive) bookings(ctx context.Context, v *fsm.View, s fsm.ArchiveSegment) (list []fsm.LedgerEntry, err error) {
-	err = a.with(v, s, func(f file) error {
-		list = nil
-		return each(ctx, f, func(d directory) []stretch { return d.Stretches }, stretch.where, func(one stretch) bool {
-			in, ok := v.Forward(one.User, one.last())
-			return ok && in.Segment == s.Number
-		}, func(one stretch, block []byte) error {
-			want, _ := v.Forward(one.User, one.last())
-			entries, err := one.parse(block, want)
-			list = append(list, entries...)
-			return err
-		})
+// bookings reads stretches that have moved into a segment.
+func (a *Archive) bookings(ctx context.Context, v *fsm.View, s fsm.ArchiveSegment, choose func(directory) ([]stretch, error)) ([]fsm.LedgerEntry, error) {
+	lists, err := read(ctx, a, v, s, choose, func(one stretch, raw []byte) ([]fsm.LedgerEntry, error) {
+		want, _ := v.Forward(one.User, one.last())
+		return parseStretch(raw, want)
 	})
-	return list, err
+	return slices.Concat(lists...), err
 }
 
-// parse reads the bookings and holds them against what the state says of them.
-func (s stretch) parse(block []byte, want fsm.BroughtForward) ([]fsm.LedgerEntry, error) {
-	raw, err := s.cut(block)
-	if err != nil {
-		return nil, err
-	}
+// parseStretch reads the bookings and holds them against what the state says of them.
+func parseStretch(raw []byte, want fsm.BroughtForward) ([]fsm.LedgerEntry, error) {
 	list, err := fsm.ParseStretch(raw)
 	if err != nil {
 		return nil, err
@@ -154,35 +104,10 @@ type walk struct {
 	room  int // for so many; 0 is fullRows
 }
 
-// pile is what goes into one segment of bookings.
-type pile struct {
-	row       fsm.ArchiveSegment
-	stretches []fsm.Stretch
-	sizes     []int // of the records, or more where it is their rows that cost
-	file      []byte
-	full      bool // there may be more
-}
-
-// moveBookings goes on with the walk, and moves what it has found when that fills a
+// lookOn goes on with the walk, and gives what it has found when that fills a
 // segment, or when it has come to its end and the last segment is old enough: so there
-// are few small ones.
-func (k *Keeper) moveBookings(ctx context.Context) (wait time.Duration, err error) {
-	p, wait, err := k.lookOn()
-	if err != nil || p == nil {
-		return wait, err
-	}
-	if err := k.write(ctx, &p.row, p.file); err != nil {
-		return wait, err
-	}
-	moved, err := k.fold(ctx, p)
-	if p.full && moved > 0 {
-		wait = 0
-	}
-	return wait, err
-}
-
-// lookOn gives what is to be moved now, nil if nothing is.
-func (k *Keeper) lookOn() (p *pile, wait time.Duration, err error) {
+// are few small ones. Else it gives nil.
+func (k *Keeper) lookOn(context.Context) (p *batch, wait time.Duration, err error) {
 	v := k.Node.View()
 	defer v.Close()
 	stay := v.Settings().Retention.LedgerStays()
@@ -204,9 +129,6 @@ func (k *Keeper) lookOn() (p *pile, wait time.Duration, err error) {
 		k.walk = walk{after: k.walk.after}
 	default:
 		wait = min(wait, walkPause)
-	}
-	if p != nil {
-		p.full = full
 	}
 	return p, wait, err
 }
@@ -244,12 +166,9 @@ func lastBookings(v *fsm.View) (at int64) {
 }
 
 // pack makes a segment of the oldest bookings of those whom the walk has found; nil if there is none.
-func (k *Keeper) pack(v *fsm.View, before int64) (*pile, error) {
-	w, err := newWriter()
-	if err != nil {
-		return nil, err
-	}
-	p := &pile{row: fsm.ArchiveSegment{Key: fmt.Sprintf("ledger/%016x-%s", v.Index(), strings.ToLower(rand.Text()))}}
+func (k *Keeper) pack(v *fsm.View, before int64) (p *batch, err error) {
+	w := newWriter()
+	p = &batch{what: "bookings", full: k.walk.full(), row: fsm.ArchiveSegment{Key: fmt.Sprintf("ledger/%016x-%s", v.Index(), strings.ToLower(rand.Text()))}}
 	left := fullRows
 	for _, id := range k.walk.found {
 		u, _ := v.User(id)
@@ -274,15 +193,4 @@ func (k *Keeper) pack(v *fsm.View, before int64) (*pile, error) {
 	}
 	p.file, err = w.finish()
 	return p, err
-}
-
-// fold has the machine take the bookings out of the state, some at a time.
-func (k *Keeper) fold(ctx context.Context, p *pile) (moved int, err error) {
-	return k.takeOut(ctx, "bookings", p.row, p.sizes, func(from, to int, kept map[fsm.Bond]int) (int, error) {
-		r, err := node.Apply(ctx, k.Node, fsm.FoldLedger{Segment: p.row, Stretches: p.stretches[from:to]}, node.By("system"))
-		for _, one := range r.Answer.Kept {
-			kept[one.Why]++
-		}
-		return r.Answer.Bookings, err
-	})
 }

@@ -64,6 +64,7 @@ func (m *member) ledgerOf(user string) (out []fsm.LedgerEntry) {
 // TestBookings: old bookings leave with the jobs that they are of, and without any
 // job; everybody's ledger reads as before. Few ones, and the newest, stay.
 func TestBookings(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	for _, user := range []string{"u1", "u2", "u3"} {
 		apply(m, fsm.SignIn{NewID: user})
@@ -118,6 +119,7 @@ func TestBookings(t *testing.T) {
 // TestBookings_lostLeader: a leader that is lost between the segment and the entry
 // leaves a file behind. The next one deletes it and writes its own.
 func TestBookings_lostLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	first := c.leader(t)
 	apply(first, fsm.SignIn{NewID: "u1"})
@@ -145,17 +147,18 @@ func TestBookings_lostLeader(t *testing.T) {
 // TestBookings_twoLeaders: of two leaders that both have a segment of the same bookings
 // one moves them. What has been booked meanwhile stays.
 func TestBookings_twoLeaders(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.granted("u1", 1200)
 	k, other := m.keeper(10*time.Hour), m.keeper(10*time.Hour)
 	k.wrote = func() {
-		p, _, err := other.lookOn()
+		p, _, err := other.lookOn(t.Context())
 		if err == nil {
 			err = other.write(t.Context(), &p.row, p.file)
 		}
 		if err == nil {
-			_, err = other.fold(t.Context(), p)
+			_, err = other.move(t.Context(), p)
 		}
 		if err != nil {
 			t.Error(err)
@@ -172,6 +175,7 @@ func TestBookings_twoLeaders(t *testing.T) {
 // TestBookings_lostHalfway: a leader that is lost when some stretches of a ledger have
 // moved leaves the others in the state, and the next one goes on with them.
 func TestBookings_lostHalfway(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	m.granted("u1", 1200)
@@ -204,6 +208,7 @@ func TestBookings_lostHalfway(t *testing.T) {
 // TestBookings_damaged: a segment that cannot be read is named, and what is in the state or
 // in other segments is read all the same.
 func TestBookings_damaged(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	apply(m, fsm.SignIn{NewID: "u1"})
 	apply(m, fsm.SignIn{NewID: "u2"})
@@ -241,6 +246,7 @@ func TestBookings_damaged(t *testing.T) {
 // TestWalk: in steps of any size each user is found once, and no step looks further
 // than to the end of one ledger.
 func TestWalk(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	for i := range 20 {
 		user := fmt.Sprintf("u%02d", i)
@@ -264,6 +270,7 @@ func TestWalk(t *testing.T) {
 // TestWalk_nearlyFull: where what is left of a segment is too little for anybody, the segment is full, and the next one begins
 // behind the last user that was found.
 func TestWalk_nearlyFull(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t, 1)[0]
 	for i := range 10 {
 		user := fmt.Sprintf("u%02d", i)

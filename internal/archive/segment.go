@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -64,40 +63,31 @@ func (s stretch) compare(user string, last fsm.Mark) int {
 	return cmp.Or(strings.Compare(s.User, user), cmp.Compare(s.Index, last.Index), cmp.Compare(s.Ordinal, last.Ordinal))
 }
 
-func (d directory) findStretch(user string, last fsm.Mark) (stretch, bool) {
+func (d directory) findStretch(user string, last fsm.Mark) ([]stretch, error) {
 	i, ok := slices.BinarySearchFunc(d.Stretches, last, func(s stretch, last fsm.Mark) int { return s.compare(user, last) })
 	if !ok {
-		return stretch{}, false
+		return nil, errMissing
 	}
-	return d.Stretches[i], true
+	return []stretch{d.Stretches[i]}, nil
 }
 
-func (d directory) find(job string) (record, bool) {
+func (d directory) find(job string) ([]record, error) {
 	i, ok := slices.BinarySearchFunc(d.Jobs, job, func(r record, id string) int { return strings.Compare(r.Job, id) })
 	if !ok {
-		return record{}, false
+		return nil, errMissing
 	}
-	return d.Jobs[i], true
+	return []record{d.Jobs[i]}, nil
 }
 
 // sound says whether all that the directory says lies within the file.
 func (d directory) sound(size int64) bool {
-	for _, b := range d.Blocks {
-		if b.At < 0 || b.Size < 0 || b.Size > size || b.At > size-b.Size {
-			return false
-		}
-	}
-	for _, r := range d.Jobs {
-		if !r.within(d) {
-			return false
-		}
-	}
-	for _, s := range d.Stretches {
-		if !s.within(d) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(d.Blocks, func(b span) bool { return !b.within(size) }) &&
+		!slices.ContainsFunc(d.Jobs, func(r record) bool { return !r.within(d) }) &&
+		!slices.ContainsFunc(d.Stretches, func(s stretch) bool { return !s.within(d) })
+}
+
+func (s span) within(size int64) bool {
+	return s.At >= 0 && s.Size >= 0 && s.Size <= size && s.At <= size-s.Size
 }
 
 func (p place) within(d directory) bool {
@@ -106,21 +96,12 @@ func (p place) within(d directory) bool {
 
 // writer makes a segment in memory: compressed it has a few MB.
 type writer struct {
-	out   bytes.Buffer
-	pack  *zstd.Encoder
+	out   []byte
 	block []byte
 	dir   directory
 }
 
-func newWriter() (*writer, error) {
-	pack, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
-	if err != nil {
-		return nil, fmt.Errorf("archive: %w", err)
-	}
-	w := &writer{pack: pack}
-	w.out.WriteString(magic)
-	return w, nil
-}
+func newWriter() *writer { return &writer{out: []byte(magic)} }
 
 // add appends a job's record.
 func (w *writer) add(job string, raw []byte) {
@@ -147,10 +128,9 @@ func (w *writer) close() {
 }
 
 func (w *writer) frame(raw []byte) span {
-	packed := w.pack.EncodeAll(raw, nil)
-	s := span{int64(w.out.Len()), int64(len(packed))}
-	w.out.Write(packed)
-	return s
+	at := len(w.out)
+	w.out = zstd.EncodeTo(w.out, raw)
+	return span{int64(at), int64(len(w.out) - at)}
 }
 
 // finish gives the file.
@@ -168,10 +148,9 @@ func (w *writer) finish() ([]byte, error) {
 		return nil, fmt.Errorf("archive: %w", err)
 	}
 	at := w.frame(raw)
-	foot := binary.BigEndian.AppendUint64(nil, uint64(at.At))
-	foot = binary.BigEndian.AppendUint64(foot, uint64(at.Size))
-	w.out.Write(append(foot, magic...))
-	return w.out.Bytes(), w.pack.Close()
+	file := binary.BigEndian.AppendUint64(w.out, uint64(at.At))
+	file = binary.BigEndian.AppendUint64(file, uint64(at.Size))
+	return append(file, magic...), nil
 }
 
 // file is a segment to read from.
@@ -183,7 +162,7 @@ type file struct {
 var errDamaged = errors.New("its bytes are not those of a segment")
 
 func (f file) read(s span) ([]byte, error) {
-	if s.At < 0 || s.Size < 0 || s.Size > f.size || s.At > f.size-s.Size {
+	if !s.within(f.size) {
 		return nil, errDamaged
 	}
 	r, err := f.open(s.At, s.Size)

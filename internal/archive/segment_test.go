@@ -17,10 +17,7 @@ func fileOf(raw []byte) file {
 // made is a segment of n records of many sizes, and the records.
 func made(t *testing.T, n int) ([]byte, map[string][]byte) {
 	t.Helper()
-	w, err := newWriter()
-	if err != nil {
-		t.Fatal(err)
-	}
+	w := newWriter()
 	want := map[string][]byte{}
 	dice := rand.New(rand.NewPCG(1, 2))
 	for i := range n {
@@ -44,15 +41,15 @@ func (f file) record(id string) ([]byte, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
-	at, ok := d.find(id)
-	if !ok {
+	found, err := d.find(id)
+	if err != nil {
 		return nil, false, nil
 	}
-	block, err := f.unpack(d.Blocks[at.Block])
+	block, err := f.unpack(d.Blocks[found[0].Block])
 	if err != nil {
 		return nil, true, err
 	}
-	raw, err := at.cut(block)
+	raw, err := found[0].cut(block)
 	return raw, true, err
 }
 

@@ -213,16 +213,14 @@ func (p *plant) fold() (out folded, rows int) {
 func (p *plant) pack() (file []byte, hashes []fsm.RecordHash, sizes []int) {
 	v := p.m.View()
 	defer v.Close()
-	w, err := newWriter()
-	if err != nil {
-		p.b.Fatal(err)
-	}
+	w := newWriter()
 	for _, id := range p.ids {
 		raw := v.JobRecord(id)
 		w.add(id, raw)
 		hashes, sizes = append(hashes, fsm.RecordHash{Job: id, SHA256: sha256.Sum256(raw)}), append(sizes, len(raw))
 	}
-	if file, err = w.finish(); err != nil {
+	file, err := w.finish()
+	if err != nil {
 		p.b.Fatal(err)
 	}
 	return file, hashes, sizes
