@@ -3,6 +3,7 @@ package picture
 import (
 	"image"
 	"image/color"
+	"image/draw"
 	"maps"
 	"math"
 	"slices"
@@ -32,16 +33,14 @@ type Region struct {
 // Report lists the rule's concepts and then the protected ones, both sorted by name.
 type Report []Region
 
-// edit changes the pixels of a region: prepare looks at the whole picture once, pixel is called for each of its pixels.
-type edit interface {
-	prepare(work *canvas)
-	pixel(x, y int, was rgb) rgb
-}
+// edit looks at the whole picture once, and returns what is called for each pixel of its region.
+type edit func(work *canvas) shader
+
+type shader func(x, y int, was rgb) rgb
 
 // canvas is what an edit may look at before it writes: the untouched picture and its regions.
 type canvas struct {
 	regions *regions
-	mask    []uint8
 	concept uint8
 	mean    rgb // of the concept's region
 }
@@ -73,9 +72,7 @@ func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []
 	found := findRegions(img, list, wanted, shielded)
 	mask := found.mask(img)
 	out := image.NewRGBA(image.Rect(0, 0, img.Rect.Dx(), img.Rect.Dy()))
-	for y := range out.Rect.Dy() {
-		copy(out.Pix[y*out.Stride:][:out.Stride], img.Pix[y*img.Stride:])
-	}
+	draw.Draw(out, out.Rect, img, img.Rect.Min, draw.Src)
 	areas := measure(img, mask, len(list))
 	var report Report
 	for i, name := range found.names {
@@ -84,12 +81,12 @@ func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []
 		if !named && !guarded {
 			continue
 		}
-		report = append(report, Region{Concept: name, Action: concepts[name].Action, Protected: guarded, Pixels: areas[i].pixels})
+		report = append(report, Region{Concept: name, Action: concepts[name].Action, Protected: guarded, Pixels: int(areas[i].pixels)})
 		if guarded || areas[i].pixels == 0 {
 			continue
 		}
-		work := &canvas{regions: found, mask: mask, concept: uint8(i), mean: areas[i].mean}
-		apply(edits[name], work, img, out)
+		work := &canvas{regions: found, concept: uint8(i), mean: areas[i].mean()}
+		apply(edits[name](work), mask, work.concept, img, out)
 	}
 	sort.SliceStable(report, func(i, j int) bool { return report[i].Concept < report[j].Concept })
 	return out, report, nil
@@ -98,57 +95,52 @@ func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []
 func parse(a Action) (edit, error) {
 	switch a.Action {
 	case "recolor":
-		return parseRecolor(a.Value)
+		return recolor(a.Value)
 	case "tone":
-		return parseTone(a.Value)
+		return tone(a.Value)
 	case "texture":
-		return parseTexture(a.Value)
+		return texture(a.Value)
 	case "remove":
-		return &remove{}, nil
+		return remove, nil
 	}
 	return nil, refuse("unknown action %q: the sample worker knows recolor, tone, texture and remove", a.Action)
 }
 
-// area is a concept's region in numbers.
-type area struct {
-	pixels int
-	mean   rgb
+// area is some pixels in numbers.
+type area struct{ r, g, b, pixels uint64 }
+
+func (a *area) add(pixel []uint8) {
+	a.r, a.g, a.b, a.pixels = a.r+uint64(pixel[0]), a.g+uint64(pixel[1]), a.b+uint64(pixel[2]), a.pixels+1
+}
+
+func (a area) mean() rgb {
+	n := float32(a.pixels)
+	return rgb{float32(a.r) / n, float32(a.g) / n, float32(a.b) / n}
 }
 
 func measure(img *image.RGBA, mask []uint8, concepts int) []area {
-	sums := make([][4]uint64, concepts)
+	sums := make([]area, concepts)
 	width := img.Rect.Dx()
 	for y := range img.Rect.Dy() {
 		row := img.Pix[y*img.Stride:][:4*width]
 		for x, c := range mask[y*width:][:width] {
-			s := &sums[c]
-			s[0] += uint64(row[4*x])
-			s[1] += uint64(row[4*x+1])
-			s[2] += uint64(row[4*x+2])
-			s[3]++
+			sums[c].add(row[4*x:])
 		}
 	}
-	out := make([]area, concepts)
-	for i, s := range sums {
-		if n := float32(s[3]); n > 0 {
-			out[i] = area{int(s[3]), rgb{float32(s[0]) / n, float32(s[1]) / n, float32(s[2]) / n}}
-		}
-	}
-	return out
+	return sums
 }
 
 // apply is the only place that writes pixels, and writes those of one concept only.
-func apply(e edit, work *canvas, img, out *image.RGBA) {
-	e.prepare(work)
+func apply(pixel shader, mask []uint8, concept uint8, img, out *image.RGBA) {
 	width := img.Rect.Dx()
 	for y := range img.Rect.Dy() {
 		from := img.Pix[y*img.Stride:][:4*width]
 		to := out.Pix[y*out.Stride:][:4*width]
-		for x, c := range work.mask[y*width:][:width] {
-			if c != work.concept {
+		for x, c := range mask[y*width:][:width] {
+			if c != concept {
 				continue
 			}
-			p := e.pixel(x, y, rgb{float32(from[4*x]), float32(from[4*x+1]), float32(from[4*x+2])})
+			p := pixel(x, y, rgb{float32(from[4*x]), float32(from[4*x+1]), float32(from[4*x+2])})
 			to[4*x], to[4*x+1], to[4*x+2] = clip(p.r), clip(p.g), clip(p.b)
 		}
 	}
@@ -158,29 +150,20 @@ func apply(e edit, work *canvas, img, out *image.RGBA) {
 const keptTint = 0.3
 
 // recolor gives a region a new colour under its old light.
-type recolor struct {
-	to   rgb
-	base [256]rgb // by the pixel's luma
-	mean rgb
-}
-
-func parseRecolor(value string) (edit, error) {
+func recolor(value string) (edit, error) {
 	to, err := parseColour(value)
-	return &recolor{to: to}, err
-}
-
-func (e *recolor) prepare(work *canvas) {
-	e.mean = work.mean
-	for l := range e.base {
-		e.base[l] = lit(e.to, float32(l), work.mean.luma())
-	}
-}
-
-func (e *recolor) pixel(_, _ int, was rgb) rgb {
-	l := was.luma()
-	tint := was.add(e.mean.times(-1))
-	tint = tint.add(rgb{1, 1, 1}.times(e.mean.luma() - l)) // without its part of the light
-	return e.base[clip(l)].add(tint.times(keptTint))
+	return func(work *canvas) shader {
+		var base [256]rgb // by the pixel's luma
+		for l := range base {
+			base[l] = lit(to, float32(l), work.mean.luma())
+		}
+		return func(_, _ int, was rgb) rgb {
+			l := was.luma()
+			tint := was.add(work.mean.times(-1))
+			tint = tint.add(rgb{1, 1, 1}.times(work.mean.luma() - l)) // without its part of the light
+			return base[clip(l)].add(tint.times(keptTint))
+		}
+	}, err
 }
 
 // lit shows colour c where the picture has luma l and its region has luma mean on average. Shadows scale the colour
@@ -194,20 +177,12 @@ func lit(c rgb, l, mean float32) rgb {
 	return c.mix(rgb{255, 255, 255}, 1-1/shade)
 }
 
-// remove fills a region from its surroundings.
-type remove struct {
-	fill          []rgb // the grid with the region's cells filled in
-	g             *grid
-	width, height float32 // cells per pixel
-}
-
-// prepare fills the region's cells by push and pull (Gortler et al., The Lumigraph, 1996): known cells are averaged up
+// remove fills a region from its surroundings by push and pull (Gortler et al., The Lumigraph, 1996): known cells are averaged up
 // a pyramid until no hole is left, then holes take the value of the level above. Cells beside the region count as holes
 // too, since their pixels are partly the region's.
-func (e *remove) prepare(work *canvas) {
+func remove(work *canvas) shader {
 	g := work.regions.grid
 	known := make([]float32, len(g.cell))
-	some := false
 	for i, c := range work.regions.cell {
 		if c == work.concept {
 			continue
@@ -218,20 +193,17 @@ func (e *remove) prepare(work *canvas) {
 				known[i] = 0
 			}
 		})
-		some = some || known[i] > 0
 	}
-	e.g = g
-	if some {
-		e.fill = pull(g.w, g.h, g.cell, known)
-	} else {
-		// Nothing surrounds it: what is left is the region's own average.
-		e.fill = make([]rgb, len(g.cell))
-		for i := range e.fill {
-			e.fill[i] = work.mean
-		}
+	fill := slices.Repeat([]rgb{work.mean}, len(g.cell)) // where nothing surrounds it
+	if slices.Contains(known, 1) {
+		fill = pull(g.w, g.h, g.cell, known)
 	}
-	full := work.regions
-	e.width, e.height = float32(g.w)/float32(full.width), float32(g.h)/float32(full.height)
+	width, height := float32(g.w)/float32(work.regions.width), float32(g.h)/float32(work.regions.height) // cells per pixel
+	return func(x, y int, _ rgb) rgb {
+		c := between(fill, g.w, g.h, (float32(x)+0.5)*width, (float32(y)+0.5)*height)
+		grain := 5 * (hash(int32(x), int32(y)) - 0.5) // a perfectly smooth patch is what the eye finds first
+		return c.add(rgb{grain, grain, grain})
+	}
 }
 
 // pull returns w×h cells where those that are not known are filled in.
@@ -274,16 +246,6 @@ func between(cell []rgb, w, h int, x, y float32) rgb {
 	return top.mix(cell[jy*w+ix].mix(cell[jy*w+jx], tx), ty)
 }
 
-// pixel adds a little grain: a perfectly smooth patch is what the eye finds first.
-func (e *remove) pixel(x, y int, _ rgb) rgb {
-	c := between(e.fill, e.g.w, e.g.h, (float32(x)+0.5)*e.width, (float32(y)+0.5)*e.height)
-	grain := 5 * (hash(int32(x), int32(y)) - 0.5)
-	return c.add(rgb{grain, grain, grain})
-}
-
-// tone moves a region's light or temperature: a gain per channel.
-type tone struct{ gain rgb }
-
 var tones = map[string]rgb{
 	"warmer":   {1.10, 1.01, 0.86},
 	"cooler":   {0.88, 1.00, 1.12},
@@ -291,29 +253,20 @@ var tones = map[string]rgb{
 	"darker":   {0.75, 0.75, 0.75},
 }
 
-func parseTone(value string) (edit, error) {
+// tone moves a region's light or temperature: a gain per channel.
+func tone(value string) (edit, error) {
 	name := strings.ToLower(strings.TrimSpace(value))
-	if gain, ok := tones[name]; ok {
-		return &tone{gain}, nil
+	gain, ok := tones[name]
+	if !ok {
+		n, err := strconv.ParseFloat(name, 32)
+		if err != nil || math.IsNaN(n) || n < -100 || n > 100 {
+			return nil, refuse("unknown tone %q: give warmer, cooler, brighter, darker or a number from -100 to 100", value)
+		}
+		gain = rgb{1, 1, 1}.times(1 + float32(n)/100)
 	}
-	n, err := strconv.ParseFloat(name, 32)
-	if err != nil || math.IsNaN(n) || n < -100 || n > 100 {
-		return nil, refuse("unknown tone %q: give warmer, cooler, brighter, darker or a number from -100 to 100", value)
-	}
-	return &tone{rgb{1, 1, 1}.times(1 + float32(n)/100)}, nil
-}
-
-func (e *tone) prepare(*canvas) {}
-
-func (e *tone) pixel(_, _ int, was rgb) rgb {
-	return rgb{was.r * e.gain.r, was.g * e.gain.g, was.b * e.gain.b}
-}
-
-// texture covers a region with a drawn material, in the light of what was there.
-type texture struct {
-	draw func(x, y float32) rgb
-	unit float32 // pixels per unit of the material, so that it looks the same in pictures of every size
-	mean float32 // luma of the region
+	return func(*canvas) shader {
+		return func(_, _ int, was rgb) rgb { return rgb{was.r * gain.r, was.g * gain.g, was.b * gain.b} }
+	}, nil
 }
 
 // textures draw a material's colour at a place; the picture's longer side is 16 units.
@@ -349,22 +302,18 @@ var textures = map[string]func(x, y float32) rgb{
 // wave goes from 0 to 1 and back once per unit.
 func wave(t float32) float32 { return 0.5 + 0.5*float32(math.Sin(2*math.Pi*float64(t))) }
 
-func parseTexture(value string) (edit, error) {
+// texture covers a region with a drawn material, in the light of what was there.
+func texture(value string) (edit, error) {
 	name := strings.ToLower(strings.TrimSpace(value))
-	draw, ok := textures[name]
+	material, ok := textures[name]
 	if !ok {
 		return nil, refuse("unknown texture %q: the sample worker draws %s", value, strings.Join(slices.Sorted(maps.Keys(textures)), ", "))
 	}
-	return &texture{draw: draw}, nil
-}
-
-func (e *texture) prepare(work *canvas) {
-	e.unit = float32(max(work.regions.width, work.regions.height)) / 16
-	e.mean = work.mean.luma()
-}
-
-func (e *texture) pixel(x, y int, was rgb) rgb {
-	return lit(e.draw(float32(x)/e.unit, float32(y)/e.unit), was.luma(), e.mean)
+	return func(work *canvas) shader {
+		unit := float32(max(work.regions.width, work.regions.height)) / 16 // in pixels, so that it looks the same in pictures of every size
+		mean := work.mean.luma()
+		return func(x, y int, was rgb) rgb { return lit(material(float32(x)/unit, float32(y)/unit), was.luma(), mean) }
+	}, nil
 }
 
 // noise is value noise, 0 to 1, smooth, with one random value per unit square's corner.
@@ -554,14 +503,7 @@ var habits = map[string][]habit{
 }
 
 // Presets lists the presets that Edit knows, sorted.
-func Presets() []string {
-	var names []string
-	for name := range habits {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func Presets() []string { return slices.Sorted(maps.Keys(habits)) }
 
 // conceptsOf returns the preset's habits and the names that a rule may use.
 func conceptsOf(preset string) ([]habit, []string, error) {

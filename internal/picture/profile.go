@@ -28,11 +28,8 @@ func Profile(file []byte) []byte {
 		icc = profileOfJPEG(file[2:])
 	case bytes.HasPrefix(file, []byte("\x89PNG")):
 		// A chunk is its length, its type, the data and a checksum.
-		if data := chunk(file[8:], "iCCP", 4, 4, binary.BigEndian); data != nil {
-			_, packed, _ := bytes.Cut(data, []byte{0}) // behind its name
-			if len(packed) > 1 {
-				icc = inflate(packed[1:])
-			}
+		if _, packed, _ := bytes.Cut(chunk(file[8:], "iCCP", 4, 4, binary.BigEndian), []byte{0}); len(packed) > 1 { // behind its name
+			icc = inflate(packed[1:])
 		}
 	case bytes.HasPrefix(file, []byte("RIFF")) && len(file) > 12:
 		icc = chunk(file[12:], "ICCP", 0, 0, binary.LittleEndian)
@@ -140,15 +137,9 @@ func (w *inserting) Write(p []byte) (int, error) {
 		w.behind -= len(p)
 		return w.to.Write(p)
 	}
-	n, err := w.to.Write(p[:w.behind])
-	if err != nil {
-		return n, err
+	if _, err := w.to.Write(slices.Concat(p[:w.behind], w.what, p[w.behind:])); err != nil {
+		return 0, err
 	}
-	what := w.what
 	w.what = nil
-	if _, err := w.to.Write(what); err != nil {
-		return n, err
-	}
-	rest, err := w.to.Write(p[n:])
-	return n + rest, err
+	return len(p), nil
 }

@@ -1,6 +1,7 @@
 package picture
 
 import (
+	"cmp"
 	"image"
 	"math"
 	"math/rand/v2"
@@ -98,10 +99,7 @@ func smooth(g *grid, label []uint8) []uint8 {
 
 // pieces numbers the connected pieces of equal label, each by its first cell.
 func pieces(g *grid, label []uint8) []int {
-	piece := make([]int, len(label))
-	for i := range piece {
-		piece[i] = -1
-	}
+	piece := slices.Repeat([]int{-1}, len(label))
 	var edge []int
 	for start := range piece {
 		if piece[start] >= 0 {
@@ -145,13 +143,10 @@ func heal(g *grid, piece []int) []int {
 	}
 	root := map[int]int{}
 	find := func(p int) int {
-		for {
-			up, ok := root[p]
-			if !ok {
-				return p
-			}
+		for up, ok := root[p]; ok; up, ok = root[p] {
 			p = up
 		}
+		return p
 	}
 	for b, c := range seen {
 		if c.sum/c.n >= faint {
@@ -184,12 +179,7 @@ func join(g *grid, piece []int) []int {
 			small = append(small, p)
 		}
 	}
-	slices.SortFunc(small, func(p, q int) int {
-		if d := len(cells[p]) - len(cells[q]); d != 0 {
-			return d
-		}
-		return p - q
-	})
+	slices.SortFunc(small, func(p, q int) int { return cmp.Or(len(cells[p])-len(cells[q]), p-q) })
 	for _, p := range small {
 		own := cells[p]
 		if len(own) >= least {
@@ -451,27 +441,21 @@ func shrink(img *image.RGBA, limit int) *grid {
 	g := &grid{}
 	g.w, g.h = fit(width, height, limit)
 	g.cell = make([]rgb, g.w*g.h)
-	sums := make([][4]uint32, g.w)
+	sums := make([]area, g.w)
 	column := make([]int32, width) // which column of cells a pixel falls into
 	for x := range column {
 		column[x] = int32(x * g.w / width)
 	}
 	for cy := range g.h {
 		clear(sums)
-		// A box's pixels are at most (MaxPixels/limit)·255, far below what 32 bits hold.
 		for y := (cy*height + g.h - 1) / g.h; y*g.h < (cy+1)*height; y++ {
 			row := img.Pix[y*img.Stride:][:4*width]
 			for x, cx := range column {
-				s := &sums[cx]
-				s[0] += uint32(row[4*x])
-				s[1] += uint32(row[4*x+1])
-				s[2] += uint32(row[4*x+2])
-				s[3]++
+				sums[cx].add(row[4*x:])
 			}
 		}
 		for cx, s := range sums {
-			n := float32(s[3])
-			g.cell[cy*g.w+cx] = rgb{float32(s[0]) / n, float32(s[1]) / n, float32(s[2]) / n}
+			g.cell[cy*g.w+cx] = s.mean()
 		}
 	}
 	return g
