@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -110,11 +111,8 @@ type Directory []Place
 
 // weight is how much a device is drawn to a cell: rendezvous hashing, by the first 64 bits of SHA-256.
 func weight(cell, device string) uint64 {
-	h := sha256.New()
-	h.Write([]byte(cell))
-	h.Write([]byte{0})
-	h.Write([]byte(device))
-	return binary.BigEndian.Uint64(h.Sum(nil))
+	sum := sha256.Sum256([]byte(cell + "\x00" + device))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // Home is the place of the open cell where a new device goes, -1 if none is open.
@@ -131,31 +129,21 @@ func (d Directory) Home(device string) int {
 // Candidates are the places where a device may have signed in, its home first. At the time when the first k cells were there its home
 // was the one that draws it most of those that were open, which are at least those that are open now.
 func (d Directory) Candidates(device string) (places []int) {
-	may := make([]bool, len(d))
-	weights := make([]uint64, len(d))
-	for k := range d {
-		weights[k] = weight(d[k].ID, device)
-		open := uint64(0) // the most that one of the first k+1 that are open draws it
-		for i := range k + 1 {
-			if !d[i].Closed {
-				open = max(open, weights[i])
-			}
+	home := d.Home(device)
+	open := uint64(0) // the most that one of the open cells before draws it
+	for i, c := range d {
+		w := weight(c.ID, device)
+		if w >= open && i != home {
+			places = append(places, i)
 		}
-		for i := range k + 1 {
-			if weights[i] >= open {
-				may[i] = true
-			}
+		if !c.Closed {
+			open = max(open, w)
 		}
 	}
-	home := d.Home(device)
 	if home >= 0 {
 		places = append(places, home)
 	}
-	for i := len(d) - 1; i >= 0; i-- {
-		if may[i] && i != home {
-			places = append(places, i)
-		}
-	}
+	slices.Reverse(places)
 	return places
 }
 

@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -99,7 +100,7 @@ func (r *Router) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if code, message := r.send(t, req); code != "" {
 		refuse(out, t.id, code, message)
 	} else if asksRouter(req) {
-		healthy(out, t.id)
+		answer(out, t.id, http.StatusOK, map[string]string{"status": "healthy"}, nil)
 	} else {
 		r.proxy.ServeHTTP(out, req)
 	}
@@ -142,13 +143,12 @@ func (r *Router) send(t *trip, req *http.Request) (code, message string) {
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return codeNoToken, "send Authorization: Bearer with a token from POST /auth/anon"
 	}
-	cluster, ok := issuer(strings.TrimSpace(token))
-	if !ok {
+	token = strings.TrimSpace(token)
+	claims, ok := claimsOf(token)
+	if !ok || len(token) > maxToken {
 		return codeWrongToken, "the token is not one of ours"
 	}
-	if cluster == "" { // it was signed before there were several, by the first
-		cluster = r.cells[0].Cluster
-	}
+	cluster := cmp.Or(claims.Issuer, r.cells[0].Cluster) // without one it was signed before there were several, by the first
 	if t.at, ok = r.byCluster[cluster]; !ok {
 		return codeWrongToken, "the token is of a cluster that is none of ours; sign in again"
 	}
@@ -159,17 +159,12 @@ func (r *Router) send(t *trip, req *http.Request) (code, message string) {
 // maxToken is what the cells take.
 const maxToken = 4096
 
-// issuer reads who has signed a token, or says so. It is not verified: the cell does that.
-func issuer(token string) (cluster string, ok bool) {
-	c, ok := claimsOf(token)
-	return c.Issuer, ok && len(token) <= maxToken
-}
-
 type claims struct {
 	Issuer  string `json:"iss"`
 	Subject string `json:"sub"`
 }
 
+// claimsOf reads what a token says. It is not verified: the cell does that.
 func claimsOf(token string) (c claims, ok bool) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -186,27 +181,18 @@ func signsIn(req *http.Request) bool {
 
 // rewrite makes the request that a cell is sent.
 func (r *Router) rewrite(p *httputil.ProxyRequest) {
-	if from, _, err := hostOf(p.In.RemoteAddr); err == nil && slices.ContainsFunc(r.proxies, func(t netip.Prefix) bool { return t.Contains(from) }) {
+	if from, err := netip.ParseAddrPort(p.In.RemoteAddr); err == nil && slices.ContainsFunc(r.proxies, func(t netip.Prefix) bool { return t.Contains(from.Addr().Unmap()) }) {
 		p.Out.Header[headerForwarded] = p.In.Header[headerForwarded]
 	}
 	p.SetXForwarded()
 	t := note(p.In)
 	p.Out.Header.Set(headerRequestID, t.id)
 	p.Out.Header.Del(headerKnown)
-	if signsIn(p.In) { // it may go to any cell
-		p.Out.Header.Del(headerIndex)
-	} else if token := p.Out.Header.Get(headerIndex); token != "" {
-		cluster, index, _ := strings.Cut(token, ".")
-		p.Out.Header.Del(headerIndex)
-		if index != "" && cluster == r.cells[t.at].Cluster { // another cell's says nothing here
-			p.Out.Header.Set(headerIndex, index)
-		}
+	cluster, index, _ := strings.Cut(p.Out.Header.Get(headerIndex), ".")
+	p.Out.Header.Del(headerIndex)
+	if index != "" && cluster == r.cells[t.at].Cluster && !signsIn(p.In) { // another cell's says nothing here, and a sign-in may go to any
+		p.Out.Header.Set(headerIndex, index)
 	}
-}
-
-func hostOf(addr string) (netip.Addr, uint16, error) {
-	a, err := netip.ParseAddrPort(addr)
-	return a.Addr().Unmap(), a.Port(), err
 }
 
 // RoundTrip implements http.RoundTripper, for the proxy.
@@ -260,12 +246,6 @@ func (r *Router) failed(w http.ResponseWriter, req *http.Request, err error) {
 	}
 }
 
-func healthy(w http.ResponseWriter, id string) {
-	w.Header().Set("Content-Type", "application/json; charset=utf-8")
-	w.Header().Set(headerRequestID, id)
-	_, _ = io.WriteString(w, `{"success":true,"data":{"status":"healthy"},"error":null,"meta":{"request_id":"`+id+`","timestamp":"`+time.Now().UTC().Format(time.RFC3339)+`"}}`)
-}
-
 // seen notes the status that was sent.
 type seen struct {
 	http.ResponseWriter
@@ -276,14 +256,6 @@ type seen struct {
 func (s *seen) WriteHeader(status int) {
 	s.status = status
 	s.ResponseWriter.WriteHeader(status)
-}
-
-// Write implements http.ResponseWriter.
-func (s *seen) Write(p []byte) (int, error) {
-	if s.status == 0 {
-		s.status = http.StatusOK
-	}
-	return s.ResponseWriter.Write(p)
 }
 
 // Unwrap is for http.ResponseController: streams are flushed, WebSockets hijacked.
@@ -312,23 +284,17 @@ func (r *Router) signIn(req *http.Request) (*http.Response, error) {
 	var in struct {
 		Device string `json:"device_hash"`
 	}
-	if err := json.Unmarshal(body, &in); err != nil {
-		in.Device = "" // the cell says what is wrong with it
-	}
-	if in.Device == "" {
-		return r.newcomer(req, body)
+	if json.Unmarshal(body, &in) != nil || in.Device == "" { // the cell says what is wrong with it
+		// Nobody can know it again: the key of its request decides where, so that it comes to the same cell again.
+		return r.signUp(req, body, "key "+cmp.Or(req.Header.Get(headerKey), rand.Text()))
 	}
 	s := &search{Router: r, req: req, body: body, device: in.Device, asked: map[int]bool{}}
 	return s.run()
 }
 
-// newcomer signs in somebody that nobody can know again: the key of its request decides where, so that it comes to the same cell again.
-func (r *Router) newcomer(req *http.Request, body []byte) (*http.Response, error) {
-	key := req.Header.Get(headerKey)
-	if key == "" {
-		key = rand.Text()
-	}
-	home := r.places.Home("key " + key)
+// signUp has the home of a device make a user.
+func (r *Router) signUp(req *http.Request, body []byte, device string) (*http.Response, error) {
+	home := r.places.Home(device)
 	if home < 0 {
 		return nil, refusal{codeUnavailable, "no cell takes new users"}
 	}
@@ -358,14 +324,10 @@ func (s *search) run() (*http.Response, error) {
 			return res, err
 		}
 	}
-	switch home := s.places.Home(s.device); {
-	case s.silent:
+	if s.silent {
 		return nil, refusal{codeUnavailable, "a cell where this device may have signed in before gives no answer; try again in a moment"}
-	case home < 0:
-		return nil, refusal{codeUnavailable, "no cell takes new users"}
-	default:
-		return s.ask(s.req, s.body, home, false)
 	}
+	return s.signUp(s.req, s.body, s.device)
 }
 
 // knows asks one cell. It gives the answer of the cell that knows the device, which may be one that this cell names; nil if it
@@ -480,36 +442,24 @@ func requestID(r *http.Request) string {
 	return "rt_" + strings.ToLower(rand.Text())[:20]
 }
 
-// refuse answers in the API's envelope.
+// refuse answers with an error.
 func refuse(w http.ResponseWriter, id, code, message string) {
-	var out struct {
-		Success bool `json:"success"`
-		Data    any  `json:"data"`
-		Error   struct {
-			Code    string `json:"code"`
-			Message string `json:"message"`
-		} `json:"error"`
-		Meta struct {
-			RequestID string `json:"request_id"`
-			Timestamp string `json:"timestamp"`
-		} `json:"meta"`
-	}
-	out.Error.Code, out.Error.Message = code, message
-	out.Meta.RequestID, out.Meta.Timestamp = id, time.Now().UTC().Format("2006-01-02T15:04:05.000Z07:00")
-	text, err := json.Marshal(out)
-	if err != nil {
-		panic(err) // strings alone
-	}
 	h, status := w.Header(), statusOf[code]
-	h.Set("Content-Type", "application/json; charset=utf-8")
 	h.Set("Cache-Control", "no-store")
-	h.Set(headerRequestID, id)
 	switch status {
 	case http.StatusServiceUnavailable:
 		h.Set(headerRetry, strconv.Itoa(retryAfter))
 	case http.StatusUnauthorized:
 		h.Set("WWW-Authenticate", "Bearer")
 	}
+	answer(w, id, status, nil, map[string]string{"code": code, "message": message})
+}
+
+// answer writes the API's envelope.
+func answer(w http.ResponseWriter, id string, status int, data, refused map[string]string) {
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	w.Header().Set(headerRequestID, id)
 	w.WriteHeader(status)
-	_, _ = w.Write(text) // whoever has gone has gone
+	meta := map[string]string{"request_id": id, "timestamp": time.Now().UTC().Format("2006-01-02T15:04:05.000Z07:00")}
+	_ = json.NewEncoder(w).Encode(map[string]any{"success": refused == nil, "data": data, "error": refused, "meta": meta}) // whoever has gone has gone
 }
