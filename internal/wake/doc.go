@@ -1,4 +1,12 @@
 // Package wake has the waits of background loops, which end with their context, and the signal that cuts them short.
+//
+// # Invariants
+//
+//   - A signal is never lost; several before a wait count as one.
+//
+// # Why not …
+//
+//   - sync.Cond: its wait cannot end with a context or a timer.
 package wake
 
 import (
