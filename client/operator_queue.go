@@ -162,15 +162,11 @@ type WorkerList struct {
 
 // WorkersPage returns up to 50 of [Operator.Workers]; a node of an older version returns all. The first cursor is "", and so is the last next.
 func (o *Operator) WorkersPage(ctx context.Context, cursor string) (workers []KnownWorker, next string, err error) {
-	var page struct {
+	type workerPage struct {
 		WorkerList
 		Next string `json:"next_cursor"`
 	}
-	query := url.Values{"limit": {"50"}}
-	if cursor != "" {
-		query.Set("cursor", cursor)
-	}
-	_, _, err = o.client.call(ctx, request{method: http.MethodGet, path: "/admin/workers", query: query, token: o.client.cluster.AdminToken}, &page)
+	page, err := get[workerPage](ctx, o, "/admin/workers", "limit", "50", "cursor", cursor)
 	return page.Workers, page.Next, err
 }
 
