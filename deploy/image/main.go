@@ -206,7 +206,8 @@ func rootOf(program, licences []byte, at time.Time) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return all.Bytes(), w.Close()
+	err := w.Close()
+	return all.Bytes(), err
 }
 
 // add writes a file, or a folder where the name ends with a slash.
