@@ -3,34 +3,19 @@
 package acceptance
 
 import (
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/lab/switchboard"
-	"github.com/akfldk1028/stoker/internal/setup"
 )
 
 // behindBoard puts a switchboard between nodes that do not run yet.
 func behindBoard(t *testing.T, c *cluster) *switchboard.Board {
 	t.Helper()
-	var nodes []setup.Node
-	for _, n := range c.Nodes {
-		_, port, err := net.SplitHostPort(n.Cluster)
-		if err != nil {
-			t.Fatal(err)
-		}
-		number, err := strconv.Atoi(port)
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, setup.Node{ID: n.ID, Cluster: number})
-	}
-	board := &switchboard.Board{Processes: c.Processes}
-	if err := board.Connect(c.Dir, nodes); err != nil {
+	board := switchboard.New(c.Processes)
+	if _, err := board.Connect(0, c.Nodes, false); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(board.Close)

@@ -12,10 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/local"
@@ -77,12 +74,9 @@ func (c *customer) order(ctx context.Context) (err error) {
 	if len(ticket.PresignedURLs) != len(c.photos) {
 		return fmt.Errorf("%d pictures, but %d places to put them", len(c.photos), len(ticket.PresignedURLs))
 	}
-	up, uploading := errgroup.WithContext(ctx)
-	up.SetLimit(atOnce)
-	for _, to := range ticket.PresignedURLs {
-		up.Go(func() error { return c.app.UploadFile(uploading, to.URL, c.photos[to.Idx].path) })
-	}
-	if err := up.Wait(); err != nil {
+	if err := local.Parallel(ctx, len(c.photos), atOnce, func(ctx context.Context, i int) error {
+		return c.app.UploadFile(ctx, ticket.PresignedURLs[i].URL, c.photos[ticket.PresignedURLs[i].Idx].path)
+	}); err != nil {
 		return err
 	}
 	if err := c.app.ConfirmUpload(ctx, c.job); err != nil {
@@ -179,47 +173,28 @@ const (
 // finished is what the sample worker logs for each picture; it is part of the line, whatever the log's form.
 var finished = []byte("picture done")
 
-// crew are the worker processes.
-type crew struct{ processes []*local.Process }
-
-// hire starts the workers.
-func hire(s *show, pictures int) (*crew, error) {
-	c := &crew{}
+// withWorkers starts the workers, orders, and lets them finish and go.
+func (c *customer) withWorkers(ctx context.Context) (err error) {
 	for i := range workers {
 		id := fmt.Sprintf("w%d", i+1)
-		args := []string{"worker", "--operator", filepath.Join(s.dir, "operator.toml"), "--id", id, "--slots", "1"}
-		if s.KillLeader {
+		args := []string{"worker", "--operator", filepath.Join(c.dir, "operator.toml"), "--id", id, "--slots", "1"}
+		if c.KillLeader {
 			args = append(args, "--delay", slow.String())
 		}
-		s.screen.worker(id, 0, pictures)
-		tap := &counter{tell: func(n int) { s.screen.worker(id, n, pictures) }}
-		p, err := local.Launch(local.Command{
-			Name: "worker " + id, Path: s.Binary, Args: args, Log: filepath.Join(s.dir, "log", id+".log"), Tap: tap,
-		})
-		if err != nil {
-			return c, err
+		tap := &counter{tell: func(n int) { c.screen.worker(id, n, len(c.photos)) }}
+		tap.tell(0)
+		var p *local.Process
+		if p, err = local.Launch(local.Command{Name: "worker " + id, Path: c.Binary, Args: args, Log: filepath.Join(c.dir, "log", id+".log"), Tap: tap}); err != nil {
+			return err
 		}
-		c.processes = append(c.processes, p)
+		defer func() {
+			if err != nil {
+				err = errors.Join(err, p.Failure())
+			}
+			_ = p.StopWithin(local.StopPatience) // killed if it does not stop, and nothing depends on how it went
+		}()
 	}
-	return c, nil
-}
-
-// failure tells which workers ended by themselves.
-func (c *crew) failure() error {
-	var all []error
-	for _, p := range c.processes {
-		all = append(all, p.Failure())
-	}
-	return errors.Join(all...)
-}
-
-// dismiss lets the workers finish and go.
-func (c *crew) dismiss(ctx context.Context) {
-	var all sync.WaitGroup
-	for _, p := range c.processes {
-		all.Go(func() { p.Stop(ctx) }) // killed if it does not stop, and nothing depends on how it went
-	}
-	all.Wait()
+	return c.order(ctx)
 }
 
 // counter counts finished pictures in a worker's output. One process writes at a time, and whole lines.
@@ -270,23 +245,18 @@ func draw(ctx context.Context, dir string) ([]photo, error) {
 		return nil, err
 	}
 	photos := make([]photo, samples)
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(runtime.GOMAXPROCS(0))
-	for i := range photos {
-		photos[i].name = fmt.Sprintf("room-%02d", i+1)
-		photos[i].path = filepath.Join(dir, photos[i].name+".jpg")
-		work.Go(func() error {
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			var file bytes.Buffer
-			if err := picture.WriteRoom(&file, uint64(i)); err != nil {
-				return err
-			}
-			return os.WriteFile(photos[i].path, file.Bytes(), 0o644)
-		})
-	}
-	return photos, work.Wait()
+	return photos, local.Parallel(ctx, samples, runtime.GOMAXPROCS(0), func(ctx context.Context, i int) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		name := fmt.Sprintf("room-%02d", i+1)
+		photos[i] = photo{name, filepath.Join(dir, name+".jpg")}
+		var file bytes.Buffer
+		if err := picture.WriteRoom(&file, uint64(i)); err != nil {
+			return err
+		}
+		return os.WriteFile(photos[i].path, file.Bytes(), 0o644)
+	})
 }
 
 // Rooms, in place of a folder, has a seed's pictures drawn.
@@ -303,34 +273,22 @@ type Seed struct {
 	Device  string // of the user who orders it
 	Spare   int64  // credits that the user has left after it
 	Screen  io.Writer
-	Binary  string // of the workers; empty: this one
 }
 
 // Run orders the job, has two workers do it, and sends them home. The job's id is what it gives.
 func (o Seed) Run(ctx context.Context) (job string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, seedTime, fmt.Errorf("it took longer than %s", seedTime))
 	defer cancel()
-	s := &show{Options: Options{Screen: o.Screen, Binary: o.Binary}, dir: o.Cluster.Dir, cluster: o.Cluster, api: o.API}
+	s := &show{dir: o.Cluster.Dir, cluster: o.Cluster, api: o.API}
 	photos, err := o.pictures(ctx)
 	if err != nil {
 		return "", err
 	}
 	s.screen = newScreen(o.Screen)
 	defer s.screen.close()
-	s.crew, err = hire(s, len(photos))
-	defer func() {
-		leave, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), goodbye, errors.New("it took too long"))
-		defer cancel()
-		s.crew.dismiss(leave)
-	}()
-	if err != nil {
-		return "", err
-	}
 	c := &customer{show: s, app: o.API.App(""), photos: photos, device: o.Device, spare: o.Spare}
-	if err := c.order(ctx); err != nil {
-		return "", errors.Join(err, s.crew.failure())
-	}
-	return c.job, nil
+	err = c.withWorkers(ctx)
+	return c.job, err
 }
 
 // pictures are those of the folder; drawn ones go into the cluster's.

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,16 +10,16 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/local"
-	"github.com/akfldk1028/stoker/internal/setup"
 )
 
 const (
 	mostNodes = 9 // more than that do not fit one machine, nor a Raft cluster's sense
 	samples   = 10
 	wholeTime = 5 * time.Minute // however slow the machine: something hangs
-	goodbye   = 12 * time.Second
 )
 
 // Options say what to show.
@@ -41,14 +42,11 @@ type show struct {
 	cluster *local.Cluster
 	api     *client.Client
 	screen  screen
-	crew    *crew
 }
 
 // Run shows it all, and returns an error unless all of it held.
 func Run(ctx context.Context, o Options) (err error) {
-	if o.Nodes == 0 {
-		o.Nodes = 3
-	}
+	o.Nodes = cmp.Or(o.Nodes, 3)
 	if o.Nodes < 1 || o.Nodes > mostNodes {
 		return fmt.Errorf("--nodes %d: give 1 to %d", o.Nodes, mostNodes)
 	}
@@ -92,19 +90,30 @@ func (s *show) run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("--photos: %w", err)
 	}
-	drawn := make(chan error, 1)
-	go func() { // drawing takes as long as an election
-		var err error
-		if s.Photos == "" {
-			photos, err = draw(ctx, filepath.Join(s.Out, "inputs"))
-		}
-		drawn <- err
-	}()
-	err = s.start(ctx)
-	if s.cluster != nil {
-		defer s.stop(ctx)
+	if s.cluster, err = local.Found(s.dir, s.Binary, "", s.Nodes); err != nil {
+		return err
 	}
-	if err := errors.Join(err, <-drawn); err != nil {
+	defer func() {
+		if err := s.cluster.Close(); err != nil { // they were killed, which a display may grumble about and no more
+			fmt.Fprintf(s.Screen, "stopping: %v\n", err)
+		}
+	}()
+	for _, n := range s.cluster.Nodes {
+		s.screen.node(n.ID, "starting", 0)
+	}
+	var beside errgroup.Group
+	beside.Go(func() error { return s.cluster.Start(ctx) })
+	if s.Photos == "" { // drawing takes as long as an election
+		photos, err = draw(ctx, filepath.Join(s.Out, "inputs"))
+	}
+	if err := errors.Join(err, beside.Wait()); err != nil {
+		return err
+	}
+	operator, err := client.LoadOperator(filepath.Join(s.dir, "operator.toml"))
+	if err != nil {
+		return err
+	}
+	if s.api, err = client.New(operator); err != nil {
 		return err
 	}
 	defer s.api.Close()
@@ -113,12 +122,9 @@ func (s *show) run(ctx context.Context) (err error) {
 	go func() { s.watchNodes(watching); close(watched) }()
 	defer func() { stopWatching(); <-watched }()
 
-	if s.crew, err = hire(s, len(photos)); err != nil {
-		return err
-	}
 	customer := &customer{show: s, app: s.api.App(""), photos: photos}
-	if err := customer.order(ctx); err != nil {
-		return errors.Join(err, s.crew.failure())
+	if err := customer.withWorkers(ctx); err != nil {
+		return err
 	}
 	if err := s.makeWhole(ctx); err != nil {
 		return err
@@ -132,43 +138,4 @@ func (s *show) run(ctx context.Context) (err error) {
 	s.screen.close()
 	proof.print(s)
 	return nil
-}
-
-// start founds the cluster and starts its nodes.
-func (s *show) start(ctx context.Context) error {
-	nodes, err := local.Anywhere(s.Nodes)
-	if err != nil {
-		return err
-	}
-	made, err := setup.Found(setup.Plan{Nodes: nodes, Out: s.dir})
-	if err != nil {
-		return err
-	}
-	if s.cluster, err = local.Open(s.dir, s.Binary); err != nil {
-		return err
-	}
-	for _, n := range s.cluster.Nodes {
-		s.screen.node(n.ID, "starting", 0)
-	}
-	if err := s.cluster.Start(ctx); err != nil {
-		return err
-	}
-	operator, err := client.LoadOperator(made.Operator)
-	if err != nil {
-		return err
-	}
-	s.api, err = client.New(operator)
-	return err
-}
-
-// stop ends workers and nodes; nodes that would not stop are killed, which a display may grumble about and no more.
-func (s *show) stop(ctx context.Context) {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), goodbye, errors.New("it took too long"))
-	defer cancel()
-	if s.crew != nil {
-		s.crew.dismiss(ctx)
-	}
-	if err := s.cluster.Stop(ctx); err != nil {
-		fmt.Fprintf(s.Options.Screen, "stopping: %v\n", err)
-	}
 }

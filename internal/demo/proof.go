@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/local"
 	"github.com/akfldk1028/stoker/internal/picture"
 )
 
@@ -188,30 +188,26 @@ func (c *customer) fetch(ctx context.Context, job client.Job) error {
 	if len(job.DownloadURLs) != len(c.photos) {
 		return fmt.Errorf("%d pictures, but %d results to download", len(c.photos), len(job.DownloadURLs))
 	}
-	down, ctx := errgroup.WithContext(ctx)
-	down.SetLimit(atOnce)
-	for _, from := range job.DownloadURLs {
-		down.Go(func() error {
-			if from.Idx < 0 || from.Idx >= len(c.photos) {
-				return fmt.Errorf("a result of picture %d, which nobody sent", from.Idx)
-			}
-			p := c.photos[from.Idx]
-			name := filepath.Join(c.Out, fmt.Sprintf("%02d-%s", from.Idx+1, p.name))
-			result, err := c.save(ctx, from.OutputURL, name+".png")
-			if err != nil {
-				return err
-			}
-			preview, err := c.save(ctx, from.PreviewURL, name+"_preview.jpg")
-			if err != nil {
-				return err
-			}
-			if err := compare(p.path, result, preview); err != nil {
-				return fmt.Errorf("picture %d (%s): %w", from.Idx, p.name, err)
-			}
-			return nil
-		})
-	}
-	return down.Wait()
+	return local.Parallel(ctx, len(c.photos), atOnce, func(ctx context.Context, i int) error {
+		from := job.DownloadURLs[i]
+		if from.Idx < 0 || from.Idx >= len(c.photos) {
+			return fmt.Errorf("a result of picture %d, which nobody sent", from.Idx)
+		}
+		p := c.photos[from.Idx]
+		name := filepath.Join(c.Out, fmt.Sprintf("%02d-%s", from.Idx+1, p.name))
+		result, err := c.save(ctx, from.OutputURL, name+".png")
+		if err != nil {
+			return err
+		}
+		preview, err := c.save(ctx, from.PreviewURL, name+"_preview.jpg")
+		if err != nil {
+			return err
+		}
+		if err := compare(p.path, result, preview); err != nil {
+			return fmt.Errorf("picture %d (%s): %w", from.Idx, p.name, err)
+		}
+		return nil
+	})
 }
 
 func (c *customer) save(ctx context.Context, url, path string) ([]byte, error) {

@@ -37,10 +37,8 @@ func (s *show) killLeader(ctx context.Context, done, total int) (*murder, error)
 			}
 			return m, nil
 		}
-		select { // an election is under way
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(20 * time.Millisecond):
+		if err := local.Pause(ctx, 20*time.Millisecond); err != nil { // an election is under way
+			return nil, err
 		}
 	}
 }
@@ -63,9 +61,7 @@ func (s *show) makeWhole(ctx context.Context) error {
 
 // watchNodes keeps the nodes' lines up to date. It only shows: while nobody answers, the lines stay as they are.
 func (s *show) watchNodes(ctx context.Context) {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for pause := time.Duration(0); local.Pause(ctx, pause) == nil; pause = 200 * time.Millisecond {
 		asking, cancel := context.WithTimeout(ctx, time.Second)
 		now, err := status.FetchStatus(asking, s.api.Operator())
 		cancel()
@@ -75,11 +71,6 @@ func (s *show) watchNodes(ctx context.Context) {
 					s.screen.node(m.ID, now.RoleOf(m), m.Index)
 				}
 			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
 		}
 	}
 }

@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,28 +16,44 @@ import (
 	"github.com/akfldk1028/stoker/internal/setup"
 )
 
-// startPatience is how long a node may take until it serves: an election among processes that have all just started.
-const startPatience = 30 * time.Second
+const (
+	// startPatience is how long a node may take until it serves: an election among processes that have all just started.
+	startPatience = 30 * time.Second
+	// StopPatience is how long a process may take to stop before it is killed.
+	StopPatience = 12 * time.Second
+)
 
 // Node is one member, whether it runs or not.
 type Node struct {
-	ID   string
-	HTTP string // host:port of the public port, as others dial it
-
+	ID      string
+	HTTP    string // host:port of the public port, as others dial it
 	Cluster string // the same of the cluster port
+	Config  string // path of stoker.toml
+	Binary  string // of the next start; empty: this one
 
-	config string // path of stoker.toml
-	log    string
-	binary string
-
-	mu      sync.Mutex
-	process *Process // the latest
+	log     string
+	process atomic.Pointer[Process] // the latest
 }
 
 // Cluster is all nodes of a folder.
 type Cluster struct {
 	Dir   string
 	Nodes []*Node
+}
+
+// Found makes the folders, configuration and keys of n nodes on free ports, and opens them. An empty logStore is the default.
+func Found(dir, binary, logStore string, n int) (*Cluster, error) {
+	nodes, err := Anywhere(n)
+	if err != nil {
+		return nil, err
+	}
+	for i := range nodes {
+		nodes[i].LogStore = logStore
+	}
+	if _, err := setup.Found(setup.Plan{Nodes: nodes, Out: dir}); err != nil {
+		return nil, err
+	}
+	return Open(dir, binary)
 }
 
 // Open reads the folder that setup.Found wrote; nothing is started. An empty binary means this one.
@@ -57,7 +71,7 @@ func Open(dir, binary string) (*Cluster, error) {
 		for _, m := range conf.Members {
 			if m.ID == conf.ID {
 				c.Nodes = append(c.Nodes, &Node{
-					ID: conf.ID, HTTP: m.HTTP, Cluster: m.Cluster, config: path, binary: binary, log: filepath.Join(dir, "log", conf.ID+".log"),
+					ID: conf.ID, HTTP: m.HTTP, Cluster: m.Cluster, Config: path, Binary: binary, log: filepath.Join(dir, "log", conf.ID+".log"),
 				})
 			}
 		}
@@ -67,29 +81,28 @@ func Open(dir, binary string) (*Cluster, error) {
 
 // Start starts all nodes at once (none is ready without a quorum) and waits until each is. If one fails, all are stopped.
 func (c *Cluster) Start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("not within %s", startPatience))
-	defer cancel()
-	for _, n := range c.Nodes {
-		if err := n.launch(); err != nil {
-			c.Kill()
-			return err
-		}
-	}
-	if err := c.each(func(n *Node) error { return n.WaitReady(ctx) }); err != nil {
+	err := Parallel(ctx, len(c.Nodes), len(c.Nodes), func(ctx context.Context, i int) error { return c.Nodes[i].Restart(ctx) })
+	if err != nil {
 		c.Kill()
-		return err
 	}
-	return nil
+	return err
 }
 
 // Stop stops all nodes at once, gracefully until ctx ends.
 func (c *Cluster) Stop(ctx context.Context) error {
-	return c.each(func(n *Node) error {
-		if p := n.Process(); p != nil {
+	return Parallel(ctx, len(c.Nodes), len(c.Nodes), func(_ context.Context, i int) error {
+		if p := c.Nodes[i].Process(); p != nil {
 			return p.Stop(ctx)
 		}
 		return nil
 	})
+}
+
+// Close is Stop within [StopPatience].
+func (c *Cluster) Close() error {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), StopPatience, errTooLong)
+	defer cancel()
+	return c.Stop(ctx)
 }
 
 // Kill ends all nodes as a power cut would.
@@ -112,30 +125,20 @@ func (c *Cluster) Node(id string) (*Node, bool) {
 // Processes are the nodes' process ids, by place; 0 for one that does not run.
 func (c *Cluster) Processes() (pids []int) {
 	for _, n := range c.Nodes {
-		pid := 0
-		if p := n.Process(); p != nil && p.Alive() {
-			pid = p.Pid()
-		}
-		pids = append(pids, pid)
+		pids = append(pids, n.Pid())
 	}
 	return pids
 }
 
-func (c *Cluster) each(do func(*Node) error) error {
-	errs := make([]error, len(c.Nodes))
-	var all sync.WaitGroup
-	for i, n := range c.Nodes {
-		all.Go(func() { errs[i] = do(n) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
-}
-
 // Process is the node's latest process; nil if it was never started.
-func (n *Node) Process() *Process {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.process
+func (n *Node) Process() *Process { return n.process.Load() }
+
+// Pid is the id of the node's process; 0 if it does not run.
+func (n *Node) Pid() int {
+	if p := n.Process(); p != nil && p.Alive() {
+		return p.Pid()
+	}
+	return 0
 }
 
 // Kill ends the node as a power cut would; its data stays.
@@ -147,10 +150,17 @@ func (n *Node) Kill() {
 
 // Start starts a node that does not run.
 func (n *Node) Start() error {
-	if p := n.Process(); p != nil && p.Alive() {
+	if n.Pid() != 0 {
 		return fmt.Errorf("node %s runs already", n.ID)
 	}
-	return n.launch()
+	if _, err := os.Stat(n.Config); err != nil {
+		return fmt.Errorf("node %s: %w", n.ID, err)
+	}
+	p, err := Launch(Command{Name: "node " + n.ID, Path: n.Binary, Args: []string{"serve", "--config", n.Config}, Log: n.log})
+	if err == nil {
+		n.process.Store(p)
+	}
+	return err
 }
 
 // Restart starts a node that does not run and waits until it is ready.
@@ -167,11 +177,11 @@ func (n *Node) Restart(ctx context.Context) error {
 func (n *Node) WaitReady(ctx context.Context) error {
 	ask := &http.Client{Timeout: time.Second}
 	defer ask.CloseIdleConnections()
-	return n.Process().poll(ctx, "ready", func() bool {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/ready", nil)
-		if err != nil {
-			return false
-		}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.HTTP+"/ready", nil)
+	if err != nil {
+		return err
+	}
+	return n.Process().Await(ctx, "ready", func() bool {
 		res, err := ask.Do(req)
 		if err != nil {
 			return false
@@ -179,20 +189,6 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		res.Body.Close()
 		return res.StatusCode == http.StatusOK
 	})
-}
-
-func (n *Node) launch() error {
-	if _, err := os.Stat(n.config); err != nil {
-		return fmt.Errorf("node %s: %w", n.ID, err)
-	}
-	p, err := Launch(Command{Name: "node " + n.ID, Path: n.binary, Args: []string{"serve", "--config", n.config}, Log: n.log})
-	if err != nil {
-		return err
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.process = p
-	return nil
 }
 
 const loopback = "127.0.0.1"
@@ -226,6 +222,9 @@ func Anywhere(n int) ([]setup.Node, error) {
 	}
 	return nodes, nil
 }
+
+// Addr is host:port of a port that [Anywhere] chose.
+func Addr(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
 
 // freePort is the next port on which nobody listens.
 func freePort() (port int, err error) {

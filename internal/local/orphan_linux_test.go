@@ -12,7 +12,7 @@ import (
 func TestLaunch_ChildDiesWithItsParent(t *testing.T) {
 	c := open(t, 1, nil)
 	n := c.Nodes[0]
-	parent := exec.Command(os.Args[0], "parent", n.config, filepath.Join(t.TempDir(), "child.log"))
+	parent := exec.Command(os.Args[0], "parent", n.Config, filepath.Join(t.TempDir(), "child.log"))
 	if err := parent.Start(); err != nil {
 		t.Fatal(err)
 	}

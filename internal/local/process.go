@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -55,7 +56,7 @@ func Launch(c Command) (*Process, error) {
 	}
 	p := &Process{Name: c.Name, Log: c.Log, ended: make(chan struct{}), logFile: file}
 	p.cmd = exec.Command(c.Path, c.Args...)
-	p.cmd.Env = ownEnvironment()
+	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "STOKER_") })
 	p.cmd.SysProcAttr = childAttributes()
 	var out io.Writer = file
 	if c.Tap != nil {
@@ -156,20 +157,21 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 }
 
-// poll runs try every 20 ms until it holds, the child ends, or ctx does.
-func (p *Process) poll(ctx context.Context, what string, try func() bool) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !try() {
-		select {
-		case <-p.ended:
-			return p.Failure()
-		case <-ctx.Done():
-			return fmt.Errorf("%s is not %s: %w; the end of %s:\n%s", p.Name, what, context.Cause(ctx), p.Log, p.tail(12))
-		case <-tick.C:
-		}
+var errTooLong = errors.New("it took too long")
+
+// StopWithin is Stop with a time limit.
+func (p *Process) StopWithin(d time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(context.Background(), d, errTooLong)
+	defer cancel()
+	return p.Stop(ctx)
+}
+
+// Await runs try every 20 ms until it holds, the child ends, or ctx does.
+func (p *Process) Await(ctx context.Context, what string, try func() bool) error {
+	if err := Until(ctx, 20*time.Millisecond, func() (bool, error) { return try() || !p.Alive(), nil }); err != nil {
+		return fmt.Errorf("%s is not %s: %w; the end of %s:\n%s", p.Name, what, err, p.Log, p.tail(12))
 	}
-	return nil
+	return p.Failure()
 }
 
 // tail is the log's last lines.
@@ -180,16 +182,6 @@ func (p *Process) tail(lines int) string {
 	}
 	all := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return "  " + strings.Join(all[max(0, len(all)-lines):], "\n  ")
-}
-
-// ownEnvironment is this process's without the STOKER_ variables.
-func ownEnvironment() (env []string) {
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "STOKER_") {
-			env = append(env, v)
-		}
-	}
-	return env
 }
 
 // CannotInject says why the system calls of a process cannot be made to fail here; "" if they can.

@@ -50,8 +50,7 @@ func (c *CatchUp) Run(ctx context.Context, out io.Writer) error {
 	if c.MB < 1 || c.Rate <= 0 || c.Clients < 1 || c.For <= 0 {
 		return errors.New("bench catch-up: at least a MB, a rate, a client, and a time to measure")
 	}
-	_, err := report.Measure(ctx, out, "catch-up", c.JSON, c.Limit, c.measure)
-	return err
+	return report.Measure(ctx, out, "catch-up", c.JSON, c.Limit, c.measure)
 }
 
 func (c *CatchUp) measure(ctx context.Context) (f *CatchUpFigures, err error) {
@@ -60,104 +59,63 @@ func (c *CatchUp) measure(ctx context.Context) (f *CatchUpFigures, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	a, err := leave(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	f = &CatchUpFigures{Machine: rig.Machine(), Rate: c.Rate}
-	if f.BehindMB, err = a.grow(ctx, c.MB); err != nil {
-		return nil, err
-	}
-	return f, c.follow(ctx, a, f)
-}
-
-// away is a cluster of three that one follower has left.
-type away struct {
-	rig            *rig.Rig
-	lead, follower int // places
-	node           *local.Node
-}
-
-// leave stops a follower in order, and has all calls go to the others.
-func leave(ctx context.Context, r *rig.Rig) (*away, error) {
 	lead, _, err := r.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a := &away{rig: r, lead: lead, follower: (lead + 1) % 3}
-	a.node = r.Cluster.Nodes[a.follower]
-	bye, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := a.node.Process().Stop(bye); err != nil {
+	nodes, away := r.Cluster.Nodes, (lead+1)%3
+	if err := nodes[away].Process().StopWithin(time.Minute); err != nil {
 		return nil, err
 	}
-	r.Wire, r.API = rig.NewWire(r.Cluster.Nodes[lead].HTTP, r.Cluster.Nodes[(lead+2)%3].HTTP), r.Nodes[lead]
-	return a, nil
+	r.Wire, r.API = rig.NewWire(nodes[lead].HTTP, nodes[(lead+2)%3].HTTP), r.Nodes[lead]
+	f = &CatchUpFigures{Machine: rig.Machine(), Rate: c.Rate}
+	if f.BehindMB, err = c.grow(ctx, r, nodes[lead].ID, nodes[away].ID); err != nil {
+		return nil, err
+	}
+	var back stretch
+	run, err := during(ctx, r, c.Clients, c.Rate, time.Second, func(ctx context.Context) (err error) {
+		back, err = amid(ctx, time.Second+c.For, c.For, func() error { return comeBack(ctx, r, lead, away) })
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	f.Away = copyTimes(run, back.from.Sub(run.Began), func(_, to time.Time) bool { return to.Before(back.from) })
+	f.Catching = copyTimes(run, back.to.Sub(back.from), stretches{back}.meet)
+	f.There = copyTimes(run, run.Ended.Sub(back.to), func(from, _ time.Time) bool { return from.After(back.to) })
+	has, err := r.Metrics(nodes[away])
+	f.Snapshots = int(has["raft_rpc_installSnapshot_count"])
+	return f, err
 }
 
 // step is how many finished jobs are brought before the state is looked at.
 const step = 5000
 
 // grow brings finished jobs until the leader's state is so much larger than the follower's, and says how much it is, in MB.
-func (a *away) grow(ctx context.Context, mb int) (behind float64, err error) {
-	p := &past{rig: a.rig, Items: 3}
-	theirs, _, err := sizes(a.rig.File(a.node.ID))
-	for err == nil && behind < float64(mb) {
-		fmt.Fprintf(os.Stderr, "catch-up: %s is %.0f of %d MB behind\n", a.node.ID, behind, mb)
-		if err = p.bring(ctx, p.Jobs+step); err != nil {
-			break
+func (c *CatchUp) grow(ctx context.Context, r *rig.Rig, leader, follower string) (float64, error) {
+	p := &past{rig: r, Items: 3}
+	theirs, _, err := sizes(r.File(follower))
+	now := theirs
+	for err == nil && now-theirs < float64(c.MB) {
+		fmt.Fprintf(os.Stderr, "catch-up: %s is %.0f of %d MB behind\n", follower, now-theirs, c.MB)
+		if err = p.bring(ctx, p.Jobs+step); err == nil {
+			now, _, err = sizes(r.File(leader))
 		}
-		var now float64
-		now, _, err = sizes(a.rig.File(a.rig.Cluster.Nodes[a.lead].ID))
-		behind = now - theirs
 	}
-	return behind, err
+	return now - theirs, err
 }
 
-// follow creates jobs while the follower is away, catches up, and has caught up.
-func (c *CatchUp) follow(ctx context.Context, a *away, f *CatchUpFigures) error {
-	var back stretch
-	run, err := during(ctx, a.rig, c.Clients, c.Rate, time.Second, func(ctx context.Context) (err error) {
-		back, err = a.comeBack(ctx, time.Second+c.For, c.For)
+// comeBack starts the follower, and waits until it has caught up.
+func comeBack(ctx context.Context, r *rig.Rig, lead, away int) error {
+	if err := r.Cluster.Nodes[away].Start(); err != nil {
 		return err
+	}
+	return local.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+		leader, err := rig.StatusOf(ctx, r.Nodes[lead])
+		follower, silent := rig.StatusOf(ctx, r.Nodes[away])
+		return err == nil && silent == nil && follower.Index >= leader.Index,
+			errors.Join(r.Cluster.Nodes[lead].Process().Failure(), r.Cluster.Nodes[away].Process().Failure())
 	})
-	if err != nil {
-		return err
-	}
-	f.Away = copyTimes(run, back.from.Sub(run.Began), func(_, to time.Time) bool { return to.Before(back.from) })
-	f.Catching = copyTimes(run, back.to.Sub(back.from), stretches{back}.meet)
-	f.There = copyTimes(run, run.Ended.Sub(back.to), func(from, _ time.Time) bool { return from.After(back.to) })
-	has, err := a.rig.Metrics(ctx, a.node)
-	f.Snapshots = int(has["raft_rpc_installSnapshot_count"])
-	return err
-}
-
-// comeBack starts the follower after a while, and waits until it has caught up, and a while longer.
-func (a *away) comeBack(ctx context.Context, before, after time.Duration) (s stretch, err error) {
-	if err := rig.Pause(ctx, before); err != nil {
-		return s, err
-	}
-	s.from = time.Now()
-	if err := a.node.Start(); err != nil {
-		return s, err
-	}
-	for {
-		leader, err := rig.StatusOf(ctx, a.rig.Nodes[a.lead])
-		if err != nil {
-			return s, err
-		}
-		asking, cancel := context.WithTimeout(ctx, time.Second)
-		follower, err := rig.StatusOf(asking, a.rig.Nodes[a.follower])
-		cancel()
-		if err == nil && follower.Index >= leader.Index {
-			break
-		}
-		if err := errors.Join(a.node.Process().Failure(), rig.Pause(ctx, 100*time.Millisecond)); err != nil {
-			return s, err
-		}
-	}
-	s.to = time.Now()
-	return s, rig.Pause(ctx, after)
 }
 
 func (f *CatchUpFigures) Print(out io.Writer) {
@@ -167,11 +125,9 @@ func (f *CatchUpFigures) Print(out io.Writer) {
 	}
 	t := report.NewTable(out, fmt.Sprintf("A follower %.0f MB behind, caught up %s; %g jobs created a second (%s)", f.BehindMB, how, f.Rate, f.Machine),
 		"follower", "s", "jobs/s", "p50 ms", "p99", "max", "p99 by that of away")
-	for _, one := range []struct {
-		name string
-		CopyTimes
-	}{{"away", f.Away}, {"catching up", f.Catching}, {"caught up", f.There}} {
-		t.AppendRow([]any{one.name, fmt.Sprintf("%.1f", one.Seconds), rounded(float64(one.Ops) / one.Seconds), two(one.P50), two(one.P99), two(one.Max), two(one.P99 / f.Away.P99)})
+	names := []string{"away", "catching up", "caught up"}
+	for i, one := range []CopyTimes{f.Away, f.Catching, f.There} {
+		t.AppendRow([]any{names[i], fmt.Sprintf("%.1f", one.Seconds), rounded(float64(one.Ops) / one.Seconds), two(one.P50), two(one.P99), two(one.Max), two(one.P99 / f.Away.P99)})
 	}
 	t.Render()
 }

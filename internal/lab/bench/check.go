@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/lab/report"
@@ -63,13 +62,10 @@ func (c *Check) Run(ctx context.Context, out io.Writer) error {
 }
 
 func (c *Check) recorded() (ratios map[string]float64, err error) {
-	text := baseline
 	if c.Baseline != "" {
-		if text, err = os.ReadFile(c.Baseline); err != nil {
-			return nil, err
-		}
+		return ratios, report.LoadJSON(c.Baseline, &ratios)
 	}
-	return ratios, json.Unmarshal(text, &ratios)
+	return ratios, json.Unmarshal(baseline, &ratios)
 }
 
 // checked are the scenarios, in the table's order.
@@ -104,12 +100,7 @@ func (c *Check) measure(ctx context.Context) (now map[string]float64, err error)
 // note keeps the least of what a file holds and what was measured; a file that is not there holds nothing.
 func note(path string, now map[string]float64) error {
 	noted := map[string]float64{}
-	switch text, err := os.ReadFile(path); {
-	case err == nil:
-		if err := json.Unmarshal(text, &noted); err != nil {
-			return fmt.Errorf("%s: %w", path, err)
-		}
-	case !errors.Is(err, fs.ErrNotExist):
+	if err := report.LoadJSON(path, &noted); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for name, is := range now {
@@ -117,11 +108,7 @@ func note(path string, now map[string]float64) error {
 			noted[name] = is
 		}
 	}
-	text, err := json.MarshalIndent(noted, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, append(text, '\n'), 0o644)
+	return report.SaveJSON(path, noted)
 }
 
 // judge prints the table. A scenario without a record is an error: it would never fail.

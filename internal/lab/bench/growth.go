@@ -1,8 +1,8 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/lab/drive"
@@ -85,22 +82,14 @@ type GrowthRatio struct {
 
 // Run measures and prints.
 func (c *Growth) Run(ctx context.Context, out io.Writer) error {
-	_, err := report.Measure(ctx, out, "growth", c.JSON, c.Limit, c.measure)
-	return err
-}
-
-func (c *Growth) check() error {
 	if len(c.Jobs) == 0 || slices.Min(c.Jobs) < jobsEach || slices.ContainsFunc(c.Jobs, func(n int) bool { return n%jobsEach != 0 }) || !slices.IsSorted(c.Jobs) ||
 		c.Items < 1 || c.Items > 100 || c.Clients < 1 || c.Nodes < 1 || c.Rounds < 1 || c.For <= 0 || c.Rate <= 0 {
-		return errors.New("levels of hundreds of jobs that grow, 1 to 100 items, at least one client, node and round, a rate, and a time to measure")
+		return errors.New("bench growth: levels of hundreds of jobs that grow, 1 to 100 items, at least one client, node and round, a rate, and a time to measure")
 	}
-	return nil
+	return report.Measure(ctx, out, "growth", c.JSON, c.Limit, c.measure)
 }
 
 func (c *Growth) measure(ctx context.Context) (f *GrowthFigures, err error) {
-	if err := c.check(); err != nil {
-		return nil, err
-	}
 	full, err := openPast(c.Data, c.Items)
 	if err != nil {
 		return nil, err
@@ -168,22 +157,18 @@ func (c *Growth) level(ctx context.Context, full, empty *past, jobs int) (l Grow
 // turns has clients do something in the two clusters, round by round.
 func (c *Growth) turns(ctx context.Context, full, empty *past, what func(*past) scenario) (*GrowthRatio, error) {
 	g, s := &GrowthRatio{}, &Speed{For: c.For, Warm: c.For / 5}
-	var p50, p99 []float64
 	for range c.Rounds {
-		for _, one := range []struct {
-			past *past
-			into *[]SpeedRun
-		}{{empty, &g.Empty}, {full, &g.Full}} {
-			run, err := (&ours{one.past.rig, what(one.past)}).drive(ctx, c.Clients, s)
-			if err != nil {
-				return nil, err
-			}
-			*one.into = append(*one.into, run)
+		without, err := s.ours(ctx, empty.rig, what(empty), c.Clients)
+		if err != nil {
+			return nil, err
 		}
-		last := len(g.Full) - 1
-		p50, p99 = append(p50, g.Full[last].P50/g.Empty[last].P50), append(p99, g.Full[last].P99/g.Empty[last].P99)
+		with, err := s.ours(ctx, full.rig, what(full), c.Clients)
+		if err != nil {
+			return nil, err
+		}
+		g.Empty, g.Full = append(g.Empty, without), append(g.Full, with)
 	}
-	g.P50, g.P99 = spread(p50), spread(p99)
+	g.P50, g.P99 = ratios(g.Full, g.Empty, SpeedRun.p50), ratios(g.Full, g.Empty, SpeedRun.p99)
 	return g, nil
 }
 
@@ -203,6 +188,8 @@ type CopyTimes struct {
 	drive.Row
 }
 
+func (t CopyTimes) p99() float64 { return t.P99 }
+
 // snapshotPatience is how long to wait for a node to take a snapshot: it looks every 30 to 60 s whether there are entries enough, and a
 // large state whose pages are not in memory takes minutes.
 const snapshotPatience = 15 * time.Minute
@@ -210,27 +197,36 @@ const snapshotPatience = 15 * time.Minute
 // copies drives and waits for each of the copies in turn.
 func (c *Growth) copies(ctx context.Context, r *rig.Rig) (*GrowthCopies, error) {
 	g := &GrowthCopies{}
-	var snapshot, backup []float64
 	for i := range c.Rounds {
 		fmt.Fprintf(os.Stderr, "growth: jobs are created, and copies of the state made, round %d of %d\n", i+1, c.Rounds)
 		if err := c.copiesOnce(ctx, r, g); err != nil {
 			return nil, err
 		}
-		snapshot = append(snapshot, g.Snapshot[i].P99/g.None[i].P99)
-		backup = append(backup, g.Backup[i].P99/g.None[i].P99)
 	}
-	g.SnapshotP99, g.BackupP99 = spread(snapshot), spread(backup)
+	g.SnapshotP99, g.BackupP99 = ratios(g.Snapshot, g.None, CopyTimes.p99), ratios(g.Backup, g.None, CopyTimes.p99)
 	return g, nil
 }
 
+// copiesOnce waits until a node has taken a snapshot, makes a backup, and leaves the cluster alone for a while behind each.
 func (c *Growth) copiesOnce(ctx context.Context, r *rig.Rig, g *GrowthCopies) error {
 	// Now, and not when the next one begins: a disk that frees a GB holds up its syncs for a tenth of a second.
 	if err := os.Remove(r.File(backupFile)); err != nil && !errors.Is(err, fs.ErrNotExist) { // of the round before
 		return err
 	}
 	var snapshots, backups stretches
-	run, err := during(ctx, r, c.Clients, c.Rate, c.For/5, func(ctx context.Context) (err error) {
-		snapshots, backups, err = c.copyState(ctx, r)
+	run, err := during(ctx, r, c.Clients, c.Rate, c.For/5, func(ctx context.Context) error {
+		var watch sync.WaitGroup
+		defer watch.Wait()
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		first, taken := context.WithTimeout(ctx, snapshotPatience)
+		defer taken()
+		watch.Go(func() { snapshots = watchSnapshots(ctx, r, taken) })
+		if <-first.Done(); errors.Is(first.Err(), context.DeadlineExceeded) {
+			return fmt.Errorf("no node took a snapshot within %s: give a higher --rate", snapshotPatience)
+		}
+		backup, err := amid(ctx, c.For, c.For, func() error { return c.backup(ctx, r) })
+		backups = stretches{backup}
 		return err
 	})
 	if err != nil {
@@ -249,62 +245,23 @@ func during(ctx context.Context, r *rig.Rig, clients int, rate float64, warm tim
 	if err != nil {
 		return nil, err
 	}
-	const forever = 1000 * time.Hour
-	enough := make(chan struct{})
-	var run *drive.Run
-	both, ctx := errgroup.WithContext(ctx)
-	both.Go(func() (err error) {
-		run, err = drive.Open(ctx, clients, rate, drive.Span{Warm: warm, For: forever, Enough: enough}, do)
-		return err
-	})
-	both.Go(func() error {
-		defer close(enough)
-		return what(ctx)
-	})
-	return run, both.Wait()
+	return drive.During(ctx, clients, rate, drive.Span{Warm: warm, For: drive.Forever}, do, what)
+}
+
+// amid does something between two pauses, and returns when it did.
+func amid(ctx context.Context, before, after time.Duration, do func() error) (s stretch, err error) {
+	if err := local.Pause(ctx, before); err != nil {
+		return s, err
+	}
+	began := time.Now()
+	if err := do(); err != nil {
+		return s, err
+	}
+	return stretch{began, time.Now()}, local.Pause(ctx, after)
 }
 
 func copyTimes(run *drive.Run, long time.Duration, keep func(from, to time.Time) bool) CopyTimes {
 	return CopyTimes{long.Seconds(), run.Only(keep).Row()}
-}
-
-// copyState waits until a node has taken a snapshot, makes a backup, and leaves the cluster alone for a while behind each.
-func (c *Growth) copyState(ctx context.Context, r *rig.Rig) (snapshots, backups stretches, err error) {
-	watching, stop := context.WithCancel(ctx)
-	taken := make(chan stretch, 1)
-	var watch sync.WaitGroup
-	watch.Go(func() {
-		watchSnapshots(watching, r, func(s stretch) {
-			snapshots = append(snapshots, s)
-			select {
-			case taken <- s:
-			default:
-			}
-		})
-	})
-	defer watch.Wait()
-	defer stop()
-	select {
-	case <-taken:
-	case <-time.After(snapshotPatience):
-		return nil, nil, fmt.Errorf("no node took a snapshot within %s: give a higher --rate", snapshotPatience)
-	case <-ctx.Done():
-		return nil, nil, context.Cause(ctx)
-	}
-	if err := rig.Pause(ctx, c.For); err != nil {
-		return nil, nil, err
-	}
-	began := time.Now()
-	if err := c.backup(ctx, r); err != nil {
-		return nil, nil, err
-	}
-	backups = stretches{{began, time.Now()}}
-	if err := rig.Pause(ctx, c.For); err != nil {
-		return nil, nil, err
-	}
-	stop()
-	watch.Wait() // it writes down snapshots
-	return snapshots, backups, nil
 }
 
 // backupFile is the backup's name in the rig's folder.
@@ -322,22 +279,22 @@ func (c *Growth) backup(ctx context.Context, r *rig.Rig) error {
 	return p.Wait(ctx)
 }
 
-// watchSnapshots tells of each snapshot that a node takes, when it is whole, until ctx ends.
-func watchSnapshots(ctx context.Context, r *rig.Rig, tell func(stretch)) {
-	var began time.Time
-	for rig.Pause(ctx, 10*time.Millisecond) == nil {
+// watchSnapshots returns when nodes took snapshots, once ctx ends. It calls taken when one is whole.
+func watchSnapshots(ctx context.Context, r *rig.Rig, taken func()) (all stretches) {
+	for was := false; local.Pause(ctx, 10*time.Millisecond) == nil; {
 		unfinished, _ := filepath.Glob(filepath.Join(r.Dir, "*", "data", "raft", "snapshots", "*.tmp")) // the pattern is right
-		switch {
-		case len(unfinished) > 0 && began.IsZero():
-			began = time.Now()
-		case len(unfinished) == 0 && !began.IsZero():
-			tell(stretch{began, time.Now()})
-			began = time.Time{}
+		is, now := len(unfinished) > 0, time.Now()
+		if was {
+			all[len(all)-1].to = now
+		} else if is {
+			all = append(all, stretch{now, now})
 		}
+		if was && !is {
+			taken()
+		}
+		was = is
 	}
-	if !began.IsZero() {
-		tell(stretch{began, time.Now()})
-	}
+	return all
 }
 
 // stretch is a time from and to.
@@ -354,12 +311,7 @@ func (s stretches) length() (d time.Duration) {
 
 // meet says whether one of them has a moment in common with what began and ended then.
 func (s stretches) meet(from, to time.Time) bool {
-	for _, one := range s {
-		if from.Before(one.to) && one.from.Before(to) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s, func(one stretch) bool { return from.Before(one.to) && one.from.Before(to) })
 }
 
 func (g *GrowthCopies) print(out io.Writer, head string) {
@@ -369,17 +321,10 @@ func (g *GrowthCopies) print(out io.Writer, head string) {
 		times []CopyTimes
 		by    string
 	}{{"none", g.None, ""}, {"snapshot", g.Snapshot, g.SnapshotP99.String()}, {"backup", g.Backup, g.BackupP99.String()}} {
-		m := middling(one.times)
+		m := median(one.times, CopyTimes.p99)
 		t.AppendRow([]any{one.name, fmt.Sprintf("%.1f", m.Seconds), m.Ops, two(m.P50), two(m.P99), two(m.Max), one.by})
 	}
 	t.Render()
-}
-
-// middling is the part with the middling p99.
-func middling(of []CopyTimes) CopyTimes {
-	of = slices.Clone(of)
-	sort.Slice(of, func(i, j int) bool { return of[i].P99 < of[j].P99 })
-	return of[(len(of)-1)/2]
 }
 
 // GrowthRestarts is how long the first node takes from its start until it serves, in seconds.
@@ -392,9 +337,7 @@ type GrowthRestarts struct {
 // restarts stops the first node and kills it, twice.
 func restarts(ctx context.Context, r *rig.Rig) (*GrowthRestarts, error) {
 	g, node := &GrowthRestarts{}, r.Cluster.Nodes[0]
-	bye, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if err := node.Process().Stop(bye); err != nil {
+	if err := node.Process().StopWithin(time.Minute); err != nil {
 		return nil, err
 	}
 	for _, took := range []*float64{&g.Stopped, &g.Killed, &g.Again} {
@@ -434,10 +377,7 @@ func (f *GrowthFigures) Print(out io.Writer) {
 	head := fmt.Sprintf("%d nodes, jobs of %d pictures (%s)", f.Nodes, f.Items, f.Machine)
 	t := report.NewTable(out, head, "finished jobs", "brought/s", "state MB", "log MB", "memory MB", "stopped, ready after s", "killed", "killed again at once")
 	for _, l := range f.Levels {
-		var r GrowthRestarts
-		if l.Restarts != nil {
-			r = *l.Restarts
-		}
+		r := cmp.Or(l.Restarts, &GrowthRestarts{})
 		t.AppendRow([]any{l.Jobs, rounded(l.PerSecond), rounded(l.StateMB), rounded(l.LogMB), rounded(l.MemoryMB), known(r.Stopped, "%.2f"), known(r.Killed, "%.2f"), known(r.Again, "%.2f")})
 	}
 	t.Render()
@@ -459,7 +399,7 @@ func (l GrowthLevel) printTimes(out io.Writer, head string) {
 		name string
 		*GrowthRatio
 	}{{"create", l.Create}, {"read", l.Read}} {
-		full, empty := median(one.Full), median(one.Empty)
+		full, empty := median(one.Full, SpeedRun.throughput), median(one.Empty, SpeedRun.throughput)
 		t.AppendRow([]any{one.name, rounded(full.PerSecond), two(full.P50), two(full.P99), rounded(empty.PerSecond), two(empty.P50), two(empty.P99), one.P50.String(), one.P99.String()})
 	}
 	t.Render()
@@ -496,59 +436,50 @@ const pastName = "past.json"
 // openPast says what a cluster has been brought already, if it is kept in a folder.
 func openPast(dir string, items int) (*past, error) {
 	p := &past{Items: items}
-	text, err := os.ReadFile(filepath.Join(dir, pastName))
-	if dir == "" || errors.Is(err, fs.ErrNotExist) {
+	if dir == "" {
 		return p, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(text, p)
+	if err := report.LoadJSON(filepath.Join(dir, pastName), p); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	if err == nil && p.Items != items {
-		err = fmt.Errorf("the jobs that are kept in %s have %d pictures each: give --items %[2]d, or another folder", dir, p.Items)
+	if p.Items != items {
+		return nil, fmt.Errorf("the jobs that are kept in %s have %d pictures each: give --items %[2]d, or another folder", dir, p.Items)
 	}
-	return p, err
+	return p, nil
 }
 
 // bring makes it n jobs, and does nothing if there are as many. They ended a day before, each an hour apart from the user's next.
 func (p *past) bring(ctx context.Context, n int) error {
-	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(4)
-	op := p.rig.API.Operator()
-	for u := p.Jobs / jobsEach; u < n/jobsEach; u++ {
-		all.Go(func() error { return p.one(ctx, op, u) })
-	}
-	if err := all.Wait(); err != nil {
+	if err := local.Parallel(ctx, (n-p.Jobs)/jobsEach, 4, func(ctx context.Context, i int) error { return p.one(ctx, p.Jobs/jobsEach+i) }); err != nil {
 		return err
 	}
 	p.Jobs = max(p.Jobs, n)
-	text, err := json.Marshal(p)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(p.rig.File(pastName), text, 0o600)
+	return report.SaveJSON(p.rig.File(pastName), p)
 }
 
 // one brings a user and its jobs.
-func (p *past) one(ctx context.Context, op *client.Operator, u int) error {
-	id := pastUser(u)
-	ended := time.Now().Add(-24 * time.Hour)
-	rows := client.Import{Users: []client.OldUser{{ID: id, Plan: "free", CreatedAt: ended.Add(-jobsEach * time.Hour), DeviceHash: id}}}
-	size := 1
-	for j := range jobsEach {
-		job := client.OldJob{
+func (p *past) one(ctx context.Context, u int) error {
+	id, first := pastUser(u), time.Now().Add(-(24+jobsEach)*time.Hour)
+	rows := client.Import{Users: []client.OldUser{{ID: id, Plan: "free", CreatedAt: first, DeviceHash: id}}}
+	jobs := make([]client.OldJob, jobsEach)
+	for j := range jobs {
+		at := first.Add(time.Duration(j) * time.Hour)
+		jobs[j] = client.OldJob{
 			ID: pastJob(u, j), User: id, Status: client.Done, Preset: rig.Preset, Price: 1, Concepts: rig.White,
-			CreatedAt: ended.Add(time.Duration(j-jobsEach) * time.Hour), FinishedAt: ended.Add(time.Duration(j-jobsEach)*time.Hour + time.Minute),
+			CreatedAt: at, FinishedAt: at.Add(time.Minute), Items: slices.Repeat([]client.OldItem{{Status: client.Done}}, p.Items),
 		}
-		for range p.Items {
-			job.Items = append(job.Items, client.OldItem{Status: client.Done})
+	}
+	for rows.Jobs = range slices.Chunk(jobs, (together-1)/(1+p.Items)) {
+		users, jobs, err := p.rig.API.Operator().Import(ctx, rows)
+		if err != nil {
+			return err
 		}
-		rows.Jobs = append(rows.Jobs, job)
-		if size += 1 + p.Items; size+1+p.Items > together || j == jobsEach-1 {
-			if err := imported(ctx, op, rows); err != nil {
-				return err
+		for _, fate := range slices.Concat(users, jobs) {
+			if fate.Result != "imported" && fate.Result != "there" {
+				return fmt.Errorf("%s: %s: %s", fate.ID, fate.Result, fate.Message)
 			}
-			rows, size = client.Import{}, 0
 		}
+		rows.Users = nil
 	}
 	return nil
 }
@@ -562,37 +493,19 @@ func (p *past) reading() scenario {
 		users := p.Jobs / jobsEach
 		n := min(users, readers)
 		tokens := make([]string, n)
-		all, ctx := errgroup.WithContext(ctx)
-		all.SetLimit(16)
-		for i := range n {
-			all.Go(func() error {
-				in, err := r.API.App("").SignIn(ctx, pastUser(i*users/n)) // whose device it is
-				tokens[i] = in.Token
-				return err
-			})
-		}
-		if err := all.Wait(); err != nil {
-			return nil, 0, err
-		}
+		err := local.Parallel(ctx, n, 16, func(ctx context.Context, i int) error {
+			in, err := r.API.App("").SignIn(ctx, pastUser(i*users/n)) // whose device it is
+			tokens[i] = in.Token
+			return err
+		})
 		return func(_ context.Context, client int) error {
 			i := rand.IntN(n)
 			_, err := r.Wire.Exchange(client, "GET", "/jobs/"+pastJob(i*users/n, rand.IntN(jobsEach)), tokens[i], nil)
 			return err
-		}, 0, nil
+		}, 0, err
 	}}
 }
 
 func pastUser(n int) string { return fmt.Sprintf("past-%d", n) }
 
 func pastJob(user, n int) string { return fmt.Sprintf("past-%d-%d", user, n) }
-
-// imported brings rows, all of which must have been taken.
-func imported(ctx context.Context, op *client.Operator, rows client.Import) error {
-	users, jobs, err := op.Import(ctx, rows)
-	for _, fate := range slices.Concat(users, jobs) {
-		if err == nil && fate.Result != "imported" && fate.Result != "there" {
-			err = fmt.Errorf("%s: %s: %s", fate.ID, fate.Result, fate.Message)
-		}
-	}
-	return err
-}

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,20 +12,18 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/lab/drive"
 	"github.com/akfldk1028/stoker/internal/lab/report"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 	"github.com/akfldk1028/stoker/internal/local"
@@ -75,21 +74,18 @@ type ServerFigure struct {
 	Put    Transfer           `json:"put"`
 	Get    Transfer           `json:"get"`
 	PeakMB map[string]float64 `json:"peak_mb"` // resident memory of each process; empty where the system does not tell
+
+	bucket    string
+	clients   []*minio.Client // one for each process
+	processes map[string]*local.Process
 }
 
 // Transfer is what went one way.
 type Transfer struct {
-	MBs     float64 `json:"mb_per_s"`
-	P50     float64 `json:"p50_ms"`
-	P99     float64 `json:"p99_ms"`
-	bytes   int64
-	seconds float64
-	times   []float64
-}
-
-func (t *Transfer) sum() {
-	t.MBs = float64(t.bytes) / (1 << 20) / t.seconds
-	t.P50, t.P99 = percentile(t.times, 50), percentile(t.times, 99)
+	MBs float64 `json:"mb_per_s"`
+	P50 float64 `json:"p50_ms"`
+	P99 float64 `json:"p99_ms"`
+	all drive.Run
 }
 
 // Run measures and prints.
@@ -97,8 +93,7 @@ func (c *Objects) Run(ctx context.Context, out io.Writer) error {
 	if c.MB < 1 || c.Connections < 1 || c.Pictures < 1 || c.Rounds < 1 || c.Nodes < 1 {
 		return errors.New("bench objects: at least one of everything")
 	}
-	_, err := report.Measure(ctx, out, "objects", c.JSON, c.Limit, c.measure)
-	return err
+	return report.Measure(ctx, out, "objects", c.JSON, c.Limit, c.measure)
 }
 
 func (c *Objects) measure(ctx context.Context) (f *ObjectsFigures, err error) {
@@ -112,43 +107,29 @@ func (c *Objects) measure(ctx context.Context) (f *ObjectsFigures, err error) {
 	defer func() { err = errors.Join(err, r.Close()) }()
 	ours, err := bucket(ctx, r)
 	if err != nil {
-		return f, err
+		return nil, err
 	}
-	servers := []*s3server{ours}
+	f = &ObjectsFigures{MB: c.MB, Connections: c.Connections, Pictures: c.Pictures * c.Rounds, Nodes: c.Nodes, Servers: []ServerFigure{ours}}
 	if c.Against != "none" {
-		program := c.Peer
-		if program == "" {
-			if program, err = installed(ctx, versitygw); err != nil {
-				return f, err
-			}
-		}
-		peer, err := startVersitygw(ctx, program, r.Dir)
+		sys := &system{name: c.Against}
+		defer sys.stop()
+		peer, err := startVersitygw(ctx, r, sys, c.Peer)
 		if err != nil {
-			return f, err
+			return nil, err
 		}
-		defer peer.stop()
-		servers = append(servers, peer)
+		f.Servers = append(f.Servers, peer)
 	}
-	f = &ObjectsFigures{MB: c.MB, Connections: c.Connections, Pictures: c.Pictures * c.Rounds, Nodes: c.Nodes}
-	f.Servers = make([]ServerFigure, len(servers))
 	load := newTransferLoad(c.MB<<20, c.Connections, c.Pictures)
-	for way := range 2 * c.Rounds {
-		for i, s := range servers {
-			method, transfer := http.MethodPut, &f.Servers[i].Put
-			if way%2 == 1 {
-				method, transfer = http.MethodGet, &f.Servers[i].Get
-			}
-			if err := load.run(ctx, s, method, way/2, transfer); err != nil {
-				return f, fmt.Errorf("%s: %s: %w", s.name, method, err)
+	for round := range c.Rounds {
+		for _, method := range []string{http.MethodPut, http.MethodGet} {
+			for i, s := range f.Servers {
+				if err := load.run(ctx, &f.Servers[i], method, round); err != nil {
+					return nil, fmt.Errorf("%s: %s: %w", s.Name, method, err)
+				}
 			}
 		}
 	}
-	for i, s := range servers {
-		f.Servers[i].Name, f.Servers[i].PeakMB = s.name, s.peaks()
-		f.Servers[i].Put.sum()
-		f.Servers[i].Get.sum()
-	}
-	if len(servers) > 1 {
+	if len(f.Servers) > 1 {
 		f.PutRatio = f.Servers[0].Put.MBs / f.Servers[1].Put.MBs
 		f.GetRatio = f.Servers[0].Get.MBs / f.Servers[1].Get.MBs
 	}
@@ -188,32 +169,34 @@ func newTransferLoad(size, workers, pictures int) *transferLoad {
 	return l
 }
 
-// run moves all pictures of a round one way, and adds what it took to t.
-func (l *transferLoad) run(ctx context.Context, s *s3server, method string, round int, t *Transfer) error {
-	times := make([]float64, l.pictures)
-	all, ctx := errgroup.WithContext(ctx)
-	all.SetLimit(l.workers)
-	began := time.Now()
-	for i := range l.pictures {
-		all.Go(func() error {
-			start := time.Now()
-			err := l.one(ctx, s, method, i, fmt.Sprintf("bench/%d/%d", round, i))
-			times[i] = since(start)
-			return err
-		})
-	}
-	if err := all.Wait(); err != nil {
+// run moves all pictures of a round one way, and adds what it took to the server's figures.
+func (l *transferLoad) run(ctx context.Context, s *ServerFigure, method string, round int) error {
+	defer l.http.CloseIdleConnections()
+	var next atomic.Int64
+	run, err := drive.Drive(ctx, l.workers, 0, drive.Span{For: drive.Forever, Ops: l.pictures}, func(ctx context.Context, _ int) error {
+		i := int(next.Add(1)) - 1
+		return l.one(ctx, s, method, i, fmt.Sprintf("bench/%d/%d", round, i))
+	})
+	if err != nil {
 		return err
 	}
-	t.seconds += time.Since(began).Seconds()
-	t.bytes += int64(len(l.picture)) * int64(l.pictures)
-	t.times = append(t.times, times...)
-	l.http.CloseIdleConnections()
+	t := &s.Put
+	if method == http.MethodGet {
+		t = &s.Get
+	}
+	t.all.Add(run)
+	row := t.all.Row()
+	t.MBs, t.P50, t.P99 = row.PerSecond*float64(len(l.picture))/(1<<20), row.P50, row.P99
+	for name, p := range s.processes {
+		if peak := rig.Memory(rig.Peak, p.Pid()); peak > 0 {
+			s.PeakMB[name] = peak
+		}
+	}
 	return nil
 }
 
 // one moves one picture; each goes to the next node.
-func (l *transferLoad) one(ctx context.Context, s *s3server, method string, i int, key string) error {
+func (l *transferLoad) one(ctx context.Context, s *ServerFigure, method string, i int, key string) error {
 	url, err := s.clients[i%len(s.clients)].Presign(ctx, method, s.bucket, key, time.Hour, nil)
 	if err != nil {
 		return err
@@ -270,100 +253,47 @@ func (l *transferLoad) same(r io.Reader) error {
 // versitygw is the other S3 server: one process, objects as files, Apache-2.0.
 const versitygw = "github.com/versity/versitygw/cmd/versitygw@v1.8.0"
 
-// installed gives the path of a program that `go install` makes of its own module; this module depends on nothing of it.
-func installed(ctx context.Context, module string) (string, error) {
-	name, version, _ := strings.Cut(path.Base(module), "@")
-	return cached(name+"-"+version, name, func(dir string) error {
-		cmd := exec.CommandContext(ctx, "go", "install", module)
-		cmd.Env = append(cmd.Environ(), "GOBIN="+dir)
-		cmd.Dir = dir // no module's: the version is the one that is named
-		if text, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("go install %s: %w: %s; give its program with --peer, or --against none", module, err, text)
-		}
-		return nil
-	})
+func newServer(name, bucket string) ServerFigure {
+	return ServerFigure{Name: name, bucket: bucket, PeakMB: map[string]float64{}, processes: map[string]*local.Process{}}
 }
 
-// s3server is one of the two.
-type s3server struct {
-	name    string
-	clients []*minio.Client // one for each node
-	bucket  string
-	pids    map[string]int // by the process's name
-	stop    func()
-}
-
-func s3client(host, access, secret string) (*minio.Client, error) {
-	return minio.New(host, &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""), Region: "us-east-1", BucketLookup: minio.BucketLookupPath})
+// add adds a process of the server.
+func (s *ServerFigure) add(name string, p *local.Process, host, access, secret string) error {
+	c, err := minio.New(host, &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""), Region: "us-east-1", BucketLookup: minio.BucketLookupPath})
+	s.clients, s.processes[name] = append(s.clients, c), p
+	return err
 }
 
 // bucket opens the cluster's own bucket to S3 clients.
-func bucket(ctx context.Context, r *rig.Rig) (*s3server, error) {
+func bucket(ctx context.Context, r *rig.Rig) (ServerFigure, error) {
 	secret, made, at, err := r.API.Operator().CreateKey(ctx, client.NewKey{Name: "bench", Access: "read-write"})
-	if err != nil {
-		return nil, err
-	}
-	s := &s3server{name: "stoker", bucket: at.Bucket, pids: map[string]int{}, stop: func() {}}
+	s := newServer("stoker", at.Bucket)
 	for _, n := range r.Cluster.Nodes {
-		c, err := s3client(n.HTTP, made.AccessKey, secret)
-		if err != nil {
-			return nil, err
-		}
-		s.clients = append(s.clients, c)
-		s.pids[n.ID] = n.Process().Pid()
+		err = cmp.Or(err, s.add(n.ID, n.Process(), n.HTTP, made.AccessKey, secret))
 	}
-	return s, nil
+	return s, err
 }
 
-// startVersitygw runs it on a free port, with its files below dir.
-func startVersitygw(ctx context.Context, program, dir string) (*s3server, error) {
-	free, err := local.Anywhere(1)
-	if err != nil {
-		return nil, err
-	}
-	files := filepath.Join(dir, "versitygw")
-	if err := os.MkdirAll(files, 0o700); err != nil {
-		return nil, err
-	}
-	host := "127.0.0.1:" + strconv.Itoa(free[0].HTTP)
-	p, err := local.Launch(local.Command{
-		Name: "versitygw", Path: program, Log: filepath.Join(dir, "log", "versitygw.log"),
-		Args: []string{"--access", "bench", "--secret", "benchbench", "--port", host, "--keep-alive", "--quiet", "posix", files},
-	})
-	if err != nil {
-		return nil, err
-	}
-	s := &s3server{name: "versitygw", bucket: "photos", pids: map[string]int{"versitygw": p.Pid()}, stop: p.Kill}
-	c, err := s3client(host, "bench", "benchbench")
-	if err != nil {
-		p.Kill()
-		return nil, err
-	}
-	s.clients = []*minio.Client{c}
-	for {
-		if err = c.MakeBucket(ctx, s.bucket, minio.MakeBucketOptions{}); err == nil {
-			return s, nil
-		}
-		if !p.Alive() {
-			text, _ := os.ReadFile(p.Log)
-			return nil, fmt.Errorf("versitygw ended: %s", text)
-		}
-		if waited := rig.Pause(ctx, 50*time.Millisecond); waited != nil {
-			p.Kill()
-			return nil, errors.Join(err, waited)
+// startVersitygw runs it with its files in the rig's folder. Without a program it installs one.
+func startVersitygw(ctx context.Context, r *rig.Rig, sys *system, program string) (s ServerFigure, err error) {
+	if program == "" {
+		if program, err = cached(ctx, strings.Replace(path.Base(versitygw), "@", "-", 1), sys.name, nil, versitygw); err != nil {
+			return s, fmt.Errorf("%w, or give its program with --peer", err)
 		}
 	}
-}
-
-// peaks are the processes' largest resident memory in MB.
-func (s *s3server) peaks() map[string]float64 {
-	out := map[string]float64{}
-	for name, pid := range s.pids {
-		if peak := rig.Memory(rig.Peak, pid); peak > 0 {
-			out[name] = peak
-		}
+	if err := os.MkdirAll(r.File(sys.name), 0o700); err != nil {
+		return s, err
 	}
-	return out
+	if err := sys.serve(ctx, r, program, func(host string) []string {
+		return []string{"--access", "bench", "--secret", "benchbench", "--port", host, "--keep-alive", "--quiet", "posix", r.File(sys.name)}
+	}); err != nil {
+		return s, err
+	}
+	s = newServer(sys.name, "photos")
+	if err := s.add(sys.name, sys.servers[0], sys.hosts[0], "bench", "benchbench"); err != nil {
+		return s, err
+	}
+	return s, s.clients[0].MakeBucket(ctx, s.bucket, minio.MakeBucketOptions{})
 }
 
 func peaksText(peaks map[string]float64) string {

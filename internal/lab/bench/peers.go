@@ -9,12 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strconv"
 	"strings"
 	"time"
 
@@ -32,19 +29,18 @@ var peerSources embed.FS
 
 // peerKind is a way to drive a peer.
 type peerKind struct {
-	program string   // folder in _peers
-	serve   []string // further arguments of its servers
-	load    []string // and of its clients
-	fills   bool     // its clients first make the work that they then do, so that what they cost cannot be told from that
-	ordered bool     // each server starts when the one before serves, and is asked to stop, since it cleans up
+	program string // folder in _peers
+	variant string // of its servers or clients
+	fills   bool   // its clients first make the work that they then do, so that what they cost cannot be told from that
+	ordered bool   // each server starts when the one before serves, and is asked to stop, since it cleans up
 }
 
 // peerKinds are what may be named with --against.
 var peerKinds = map[string]peerKind{
-	"etcd":         {program: "etcd", load: []string{"--kind", "txn"}},
-	"etcd-put":     {program: "etcd", load: []string{"--kind", "put"}},
-	"nats":         {program: "nats", serve: []string{"--kind", "always"}, fills: true},
-	"nats-default": {program: "nats", serve: []string{"--kind", "default"}, fills: true},
+	"etcd":         {program: "etcd", variant: "txn"},
+	"etcd-put":     {program: "etcd", variant: "put"},
+	"nats":         {program: "nats", variant: "always", fills: true},
+	"nats-default": {program: "nats", variant: "default", fills: true},
 }
 
 // peerProgram builds a peer's program, once: it is kept in the user's cache folder, under the sum of its source.
@@ -70,166 +66,85 @@ func peerProgram(ctx context.Context, name string) (string, error) {
 			fmt.Fprintf(sum, "%s %d\n%s", to, len(text), text)
 		}
 	}
-	return cached(fmt.Sprintf("%s-%x", name, sum.Sum(nil)[:6]), "peer", func(dir string) error {
-		for path, text := range files {
-			path = filepath.Join(dir, path)
-			if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644)); err != nil {
-				return err
-			}
-		}
-		fmt.Fprintf(os.Stderr, "building %s, once; it is kept in %s\n", name, dir)
-		build := exec.CommandContext(ctx, "go", "build", "-o", filepath.Join(dir, executable("peer")), ".")
-		build.Dir = dir
-		build.Env = append(build.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
-		if text, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("go build of %s: %w: %s; it takes Go and the network, or leave it out of --against", name, err, text)
-		}
-		return nil
-	})
+	return cached(ctx, fmt.Sprintf("%s-%x", name, sum.Sum(nil)[:6]), "peer", files, "-mod=mod", ".")
 }
 
-// cached gives the path of a program that is made once, and kept in a folder of the user's cache.
-func cached(folder, name string, make func(dir string) error) (string, error) {
+// cached returns the path of a program in a folder of the user's cache. If it is not there, cached writes files into the folder and runs
+// `go install` in it: this module depends on nothing of the program's.
+func cached(ctx context.Context, folder, name string, files map[string][]byte, install ...string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
 	dir := filepath.Join(cache, "stoker-bench", folder)
-	path := filepath.Join(dir, executable(name))
-	if _, err := os.Stat(path); err == nil {
+	if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {
 		return path, nil
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	err = os.MkdirAll(dir, 0o755)
+	for path, text := range files {
+		path = filepath.Join(dir, path)
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, text, 0o644))
+	}
+	if err != nil {
 		return "", err
 	}
-	return path, make(dir)
-}
-
-// executable is the name of its file.
-func executable(name string) string {
-	if runtime.GOOS == "windows" {
-		return name + ".exe"
+	fmt.Fprintf(os.Stderr, "building %s, once; it is kept in %s\n", folder, dir)
+	build := exec.CommandContext(ctx, "go", append([]string{"install"}, install...)...)
+	build.Dir = dir
+	build.Env = append(build.Environ(), "GOBIN="+dir, "GOFLAGS=", "GOWORK=off")
+	if text, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("go install of %s: %w: %s; it takes Go and the network, or leave it out of --against", folder, err, text)
 	}
-	return name
+	return exec.LookPath(filepath.Join(dir, name))
 }
 
-// peer is servers of another system, and the clients that come with them.
-type peer struct {
-	called  string
-	kind    peerKind
-	program string
-	hosts   []string
-	servers []*local.Process
-}
-
-func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, name string, kind peerKind) (_ *peer, err error) {
-	p := &peer{called: name, kind: kind}
-	if p.program, err = peerProgram(ctx, p.kind.program); err != nil {
-		return nil, err
+// startPeer starts the servers of another system, to be driven by the clients that come with them.
+func (s *Speed) startPeer(ctx context.Context, r *rig.Rig, sys *system, kind peerKind) error {
+	program, err := peerProgram(ctx, kind.program)
+	if err != nil {
+		return err
 	}
 	free, err := local.Anywhere(s.Nodes)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	at := func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 	var members []string
 	for _, n := range free {
-		p.hosts = append(p.hosts, at(n.HTTP))
-		members = append(members, n.ID+"="+at(n.Cluster))
+		members = append(members, n.ID+"="+local.Addr(n.Cluster))
 	}
 	for _, n := range free {
-		server, err := local.Launch(local.Command{
-			Name: name + " " + n.ID, Path: p.program, Log: r.File(name + "-" + n.ID + ".log"),
-			Args: append([]string{
-				"serve", "--name", n.ID, "--dir", r.File(filepath.Join(name, n.ID)), "--client", at(n.HTTP), "--peer", at(n.Cluster),
-				"--cluster", strings.Join(members, ","),
-			}, p.kind.serve...),
-		})
+		task := drive.Task{Server: &drive.Server{
+			Name: n.ID, Dir: r.File(filepath.Join(sys.name, n.ID)), Client: local.Addr(n.HTTP), Peer: local.Addr(n.Cluster), Cluster: members, Kind: kind.variant,
+		}}
+		if err = sys.launch(r, n.HTTP, program, task.String()); err == nil && kind.ordered {
+			sys.patience, err = time.Minute, sys.ready(ctx)
+		}
 		if err != nil {
-			p.stop()
-			return nil, err
-		}
-		p.servers = append(p.servers, server)
-		if !kind.ordered && len(p.servers) < len(free) {
-			continue
-		}
-		if err := p.ready(ctx); err != nil {
-			p.stop()
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	return p, nil
-}
-
-// ready waits until all servers take connections. Their clients wait for the rest.
-func (p *peer) ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("it did not start in a minute"))
-	defer cancel()
-	for i, server := range p.servers {
-		if err := listens(ctx, p.hosts[i], server); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// listens waits until a process takes connections.
-func listens(ctx context.Context, host string, p *local.Process) error {
-	for {
-		if conn, err := net.Dial("tcp", host); err == nil {
-			return conn.Close()
-		}
-		if err := p.Failure(); err != nil {
-			return err
-		}
-		if err := rig.Pause(ctx, 50*time.Millisecond); err != nil {
-			return err
-		}
+	sys.drive = func(ctx context.Context, clients int) (SpeedRun, error) {
+		task := drive.Task{Load: &drive.Load{
+			Nodes: sys.hosts, Clients: clients, Rate: s.Rate, Span: drive.Span{Warm: s.Warm, For: s.For}, Items: max(s.stocked, 1), Kind: kind.variant,
+		}}
+		return kind.drive(sys.pids(), exec.CommandContext(ctx, program, task.String()))
 	}
+	return sys.ready(ctx)
 }
 
-func (p *peer) name() string { return p.called }
-
-func (p *peer) stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	for _, s := range p.servers {
-		if p.kind.ordered {
-			_ = s.Stop(ctx) // it fails by killing the server
+// drive runs the process of a peer's clients.
+func (k peerKind) drive(servers []int, clients *exec.Cmd) (SpeedRun, error) {
+	run, err := watch(servers, func() (row drive.Row, err error) {
+		clients.Stderr = &bytes.Buffer{}
+		out, err := clients.Output()
+		if err != nil {
+			return row, fmt.Errorf("%w: %s", err, clients.Stderr)
 		}
-		s.Kill()
-	}
-}
-
-func (p *peer) pids() (pids []int) {
-	for _, server := range p.servers {
-		pids = append(pids, server.Pid())
-	}
-	return pids
-}
-
-func (p *peer) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
-	var took time.Duration // CPU of the clients' process
-	row, err := watch(p.pids(), func() (row drive.Row, err error) {
-		var out, wrong bytes.Buffer
-		cmd := exec.CommandContext(ctx, p.program, append([]string{
-			"load", "--nodes", strings.Join(p.hosts, ","), "--clients", strconv.Itoa(clients), "--warm", s.Warm.String(), "--for", s.For.String(),
-			"--rate", strconv.FormatFloat(s.Rate, 'g', -1, 64), "--items", strconv.Itoa(max(s.stocked, 1)),
-		}, p.kind.load...)...)
-		cmd.Stdout, cmd.Stderr = &out, &wrong
-		if err := cmd.Run(); err != nil {
-			return row, fmt.Errorf("%w: %s", err, wrong.String())
-		}
-		took = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
-		return row, json.Unmarshal(out.Bytes(), &row)
+		return row, json.Unmarshal(out, &row)
 	})
-	switch {
-	case err != nil:
-		return row, err
-	case p.kind.fills:
-		row.Bytes, row.CPU, row.ClientCPU = 0, 0, 0
-	default:
-		row.ClientCPU = float64(took.Microseconds()) / float64(row.All)
+	if err != nil || k.fills {
+		return SpeedRun{Row: run.Row, PeakMB: run.PeakMB}, err
 	}
-	return row, nil
+	run.ClientCPU = float64((clients.ProcessState.UserTime() + clients.ProcessState.SystemTime()).Microseconds()) / float64(run.All)
+	return run, nil
 }

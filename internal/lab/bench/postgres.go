@@ -17,9 +17,30 @@ const postgresName = "postgres"
 
 // postgres is the job service of _peers/postgres. It has Stoker's routes, so Stoker's client drives it.
 type postgres struct {
-	*peer
 	scenario string
 	rig      rig.Rig // only its client
+}
+
+func (p *postgres) start(ctx context.Context, r *rig.Rig, sys *system, s *Speed) error {
+	programs, err := findPostgres(p.scenario)
+	if err != nil {
+		return err
+	}
+	if err := s.startPeer(ctx, r, sys, peerKind{program: postgresName, variant: programs, ordered: true}); err != nil {
+		return err
+	}
+	sys.drive = func(ctx context.Context, clients int) (SpeedRun, error) {
+		do, err := p.prepare(clients, s.stocked)
+		if err != nil {
+			return SpeedRun{}, fmt.Errorf("preparing: %w", err)
+		}
+		run, err := s.loop(ctx, rig.WithDescendants(sys.pids()), clients, s.stocked, do)
+		run.PeakMB = 0 // a node is many processes that share memory
+		return run, err
+	}
+	secret, err := os.ReadFile(r.File(filepath.Join(postgresName, "secret")))
+	p.rig.Wire, p.rig.Where.WorkerToken = rig.NewWire(sys.hosts...), string(secret)
+	return err
 }
 
 // findPostgres returns the folder of PostgreSQL's server programs, or why a scenario cannot be measured against it.
@@ -40,34 +61,6 @@ func findPostgres(scenario string) (string, error) {
 	}
 	path, err = filepath.EvalSymlinks(path)
 	return filepath.Dir(path), err
-}
-
-func (s *Speed) startPostgres(ctx context.Context, r *rig.Rig, scenario string) (system, error) {
-	programs, err := findPostgres(scenario)
-	if err != nil {
-		return nil, err
-	}
-	p := &postgres{scenario: scenario}
-	if p.peer, err = s.startPeer(ctx, r, postgresName, peerKind{program: postgresName, serve: []string{"--kind", programs}, ordered: true}); err != nil {
-		return nil, err
-	}
-	secret, err := os.ReadFile(r.File(filepath.Join(postgresName, "secret")))
-	if err != nil {
-		p.stop()
-		return nil, err
-	}
-	p.rig.Wire, p.rig.Where.WorkerToken = rig.NewWire(p.hosts...), string(secret)
-	return p, nil
-}
-
-func (p *postgres) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
-	do, err := p.prepare(clients, s.stocked)
-	if err != nil {
-		return SpeedRun{}, fmt.Errorf("preparing: %w", err)
-	}
-	run, err := watch(rig.WithDescendants(p.pids()), func() (drive.Row, error) { return s.loop(ctx, clients, s.stocked, do) })
-	run.PeakMB = 0 // a node is many processes that share memory
-	return run, err
 }
 
 // prepare makes users and jobs as the scenario does for Stoker, and returns what each client does.

@@ -16,14 +16,13 @@ func TestPostgres(t *testing.T) {
 	}
 	defer r.Close()
 	s.Nodes, s.Warm, s.For, s.stocked = 3, 0, s.Limit, 2*jobSize
-	sys, err := s.startPostgres(t.Context(), r, "create")
-	if err != nil {
+	sys, p := &system{name: postgresName}, &postgres{scenario: "create"}
+	defer sys.stop()
+	if err := p.start(t.Context(), r, sys, &s); err != nil {
 		t.Fatal(err)
 	}
-	defer sys.stop()
-	p := sys.(*postgres)
 	for _, p.scenario = range []string{"grants", "create", "read"} {
-		if run, err := p.drive(t.Context(), 8, &s); err != nil || run.All != s.stocked {
+		if run, err := sys.drive(t.Context(), 8); err != nil || run.All != s.stocked {
 			t.Errorf("%s: %+v, %v", p.scenario, run, err)
 		}
 	}

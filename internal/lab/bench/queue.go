@@ -6,16 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/lab/report"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Queue is `stoker bench queue`: what an item takes from its commit into a worker's hands, and what waiting costs.
@@ -86,16 +86,12 @@ func (c *Queue) Run(ctx context.Context, out io.Writer) error {
 	if len(c.Waiters) == 0 || slices.Min(c.Waiters) < 1 || c.Samples < 1 || c.Nodes < 1 {
 		return errors.New("bench queue: at least one waiter, one sample and one node")
 	}
-	f, err := report.Measure(ctx, out, "queue", c.JSON, c.Limit, c.measure)
-	if err != nil {
-		return err
-	}
-	return f.verdict()
+	return report.Measure(ctx, out, "queue", c.JSON, c.Limit, c.measure)
 }
 
 // measure does it all, level by level.
 func (c *Queue) measure(ctx context.Context) (*QueueFigures, error) {
-	levels, f := slices.Sorted(slices.Values(c.Waiters)), &QueueFigures{}
+	levels, f := slices.Compact(slices.Sorted(slices.Values(c.Waiters))), &QueueFigures{}
 	most := levels[len(levels)-1]
 	if err := rig.RaiseFiles(most + most/4 + 1024); err != nil {
 		return nil, err
@@ -109,19 +105,18 @@ func (c *Queue) measure(ctx context.Context) (*QueueFigures, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := newParking(r)
-	if err != nil {
-		return nil, err
-	}
-	defer p.clear()
-	for i, n := range levels {
-		before, began := resident(r), time.Now()
+	p := &parking{rig: r, got: make(chan delivery, 64)}
+	defer p.polls.Wait()
+	ctx, p.fail = context.WithCancelCause(ctx)
+	defer p.fail(nil)
+	for _, n := range levels {
+		before, more, began := resident(r), n-p.parked, time.Now()
 		if err := p.fill(ctx, n); err != nil {
 			return nil, err
 		}
 		l := QueueLevel{Waiters: n, Parked: time.Since(began).Seconds()}
-		if i == len(levels)-1 {
-			if err := f.remember(ctx, r, before, n-previous(levels, i)); err != nil {
+		if n == most {
+			if err := f.remember(ctx, r, before, more); err != nil {
 				return nil, err
 			}
 		}
@@ -133,13 +128,11 @@ func (c *Queue) measure(ctx context.Context) (*QueueFigures, error) {
 		l.sum()
 		f.Levels = append(f.Levels, l)
 	}
-	f.Twice = p.twice()
+	f.Twice = int(p.twice.Load())
 	if c.Idle > 0 {
-		if err := f.idle(ctx, p, levels[len(levels)-1], c.Idle); err != nil {
-			return nil, err
-		}
+		err = f.idle(ctx, p, most, c.Idle)
 	}
-	return f, nil
+	return f, err
 }
 
 // sample is one bare commit and one item.
@@ -148,7 +141,7 @@ func (l *QueueLevel) sample(ctx context.Context, buyer *rig.User, p *parking) er
 	if err := p.rig.API.Operator().GrantCredits(ctx, buyer.ID, 1, "bench"); err != nil {
 		return err
 	}
-	l.commits = append(l.commits, since(began))
+	l.commits = append(l.commits, report.Millis(time.Since(began)))
 	job, err := p.rig.Prepare(0, buyer, rig.Order(1))
 	if err != nil {
 		return err
@@ -175,13 +168,11 @@ func (l *QueueLevel) sample(ctx context.Context, buyer *rig.User, p *parking) er
 	}
 }
 
-func since(t time.Time) float64 { return report.Millis(time.Since(t)) }
-
 func (l *QueueLevel) sum() {
 	l.Items = len(l.received)
-	l.Commit, l.Execute = percentile(l.commits, 50), percentile(l.executes, 50)
-	l.P50, l.P99, l.Max = percentile(l.received, 50), percentile(l.received, 99), percentile(l.received, 100)
-	l.CallP50, l.CallP99 = percentile(l.calls, 50), percentile(l.calls, 99)
+	l.Commit, l.Execute = report.Percentile(l.commits, 50), report.Percentile(l.executes, 50)
+	l.P50, l.P99, l.Max = report.Percentile(l.received, 50), report.Percentile(l.received, 99), report.Percentile(l.received, 100)
+	l.CallP50, l.CallP99 = report.Percentile(l.calls, 50), report.Percentile(l.calls, 99)
 	l.Ratio = l.CallP50 / l.Commit
 }
 
@@ -198,7 +189,7 @@ func (f *QueueFigures) idle(ctx context.Context, p *parking, waiters int, d time
 	if err := p.fill(ctx, waiters); err != nil {
 		return err
 	}
-	if err := rig.Pause(ctx, d); err != nil {
+	if err := local.Pause(ctx, d); err != nil {
 		return err
 	}
 	_, after, err := p.rig.Leader(ctx)
@@ -210,31 +201,23 @@ func (f *QueueFigures) idle(ctx context.Context, p *parking, waiters int, d time
 }
 
 // still waits until the log has stood still for a while, ten times that at most, and gives the leader then.
-func still(ctx context.Context, r *rig.Rig) (was rig.Status, err error) {
+func still(ctx context.Context, r *rig.Rig) (was client.ClusterStatus, err error) {
 	for range 10 {
 		before := was.LastLog
 		if _, was, err = r.Leader(ctx); err != nil || was.LastLog == before {
 			return was, err
 		}
-		if err := rig.Pause(ctx, settle); err != nil {
+		if err := local.Pause(ctx, settle); err != nil {
 			return was, err
 		}
 	}
 	return was, nil
 }
 
-// previous is the number of waiters of the level before, 0 of the first.
-func previous(levels []int, i int) int {
-	if i == 0 {
-		return 0
-	}
-	return levels[i-1]
-}
-
 // remember compares memory before and after so many more polls were parked. Both include what the collector has not given
 // back.
 func (f *QueueFigures) remember(ctx context.Context, r *rig.Rig, before []float64, more int) error {
-	if err := rig.Pause(ctx, settle); err != nil {
+	if err := local.Pause(ctx, settle); err != nil {
 		return err
 	}
 	var grown float64
@@ -273,8 +256,8 @@ func (f *QueueFigures) Print(out io.Writer) {
 	}
 }
 
-// verdict is what must hold whatever the machine.
-func (f *QueueFigures) verdict() error {
+// Verdict is what must hold whatever the machine.
+func (f *QueueFigures) Verdict() error {
 	var broken []error
 	if f.Twice > 0 {
 		broken = append(broken, fmt.Errorf("%d items were handed out more than once", f.Twice))
@@ -291,15 +274,12 @@ const parkedWait = 60
 // parking is many workers that wait, each with a poll of its own, spread over all nodes.
 type parking struct {
 	rig    *rig.Rig
-	queues []*client.Queue // by node
-	close  []func()
+	fail   context.CancelCauseFunc // ends the measurement, and all polls
 	got    chan delivery
-
-	mu     sync.Mutex
-	leave  []context.CancelFunc
-	seen   map[string]int // job/idx: how often it was handed out
-	failed error          // the first refusal
+	parked int
 	polls  sync.WaitGroup
+	seen   sync.Map // job/idx of what was handed out
+	twice  atomic.Int64
 }
 
 // delivery is an item in a worker's hands.
@@ -308,116 +288,41 @@ type delivery struct {
 	at  time.Time
 }
 
-func newParking(r *rig.Rig) (*parking, error) {
-	p := &parking{rig: r, got: make(chan delivery, 64), seen: map[string]int{}}
-	for _, n := range r.Cluster.Nodes {
-		transport := &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-			MaxIdleConnsPerHost: 1 << 16,
-			DisableCompression:  true,
-			ReadBufferSize:      1 << 10,
-			WriteBufferSize:     1 << 10,
-		}
-		one := r.Where
-		one.Endpoints, one.Transport = []string{"http://" + n.HTTP}, transport
-		c, err := client.New(one)
-		if err != nil {
-			return nil, err
-		}
-		p.queues = append(p.queues, c.Queue())
-		p.close = append(p.close, c.Close)
-	}
-	return p, nil
-}
-
-// fill parks or lets go until n workers wait, and returns once the leader knows of all of them.
+// fill parks polls until n workers wait, and returns once the leader knows of all of them.
 func (p *parking) fill(ctx context.Context, n int) error {
-	p.mu.Lock()
-	for len(p.leave) < n {
-		life, leave := context.WithCancel(ctx)
-		i := len(p.leave)
-		p.leave = append(p.leave, leave)
-		p.polls.Go(func() { p.wait(life, i) })
+	for i := p.parked; i < n; i++ {
+		p.polls.Go(func() { p.fail(p.wait(ctx, i)) })
 	}
-	p.mu.Unlock()
-	for {
+	p.parked = n
+	return local.Retry(ctx, 100*time.Millisecond, func() error {
 		_, leader, err := p.rig.Leader(ctx)
-		if err != nil {
-			return err
+		if err == nil && leader.Queue.Waiters < n {
+			err = fmt.Errorf("%d of %d polls are parked", leader.Queue.Waiters, n)
 		}
-		p.mu.Lock()
-		failed := p.failed
-		p.mu.Unlock()
-		switch {
-		case failed != nil:
-			return failed
-		case leader.Queue.Waiters >= n:
-			return nil
-		}
-		if err := rig.Pause(ctx, 100*time.Millisecond); err != nil {
-			return fmt.Errorf("%d of %d polls are parked: %w", leader.Queue.Waiters, n, err)
-		}
-	}
+		return err
+	})
 }
 
 // wait is one worker: it polls, notes what it is given, reports it as done and polls again.
-func (p *parking) wait(ctx context.Context, i int) {
-	queue := p.queues[i%len(p.queues)]
-	ask := client.Poll{WorkerID: "parked-" + strconv.Itoa(i), MaxItems: 1, WaitS: parkedWait}
-	for ctx.Err() == nil {
-		ask.PollID = rand.Text()
-		grant, err := queue.Lease(ctx, ask)
+func (p *parking) wait(ctx context.Context, i int) error {
+	queue := p.rig.Nodes[i%len(p.rig.Nodes)].Queue()
+	for {
+		grant, err := queue.Lease(ctx, client.Poll{WorkerID: "parked-" + strconv.Itoa(i), PollID: rand.Text(), MaxItems: 1, WaitS: parkedWait})
 		at := time.Now()
-		switch {
-		case ctx.Err() != nil:
-			return
-		case err != nil:
-			p.fail(fmt.Errorf("a parked poll: %w", err))
-			return
-		case grant == nil:
+		if err != nil {
+			return fmt.Errorf("a parked poll: %w", err)
+		}
+		if grant == nil {
 			continue
 		}
 		for _, item := range grant.Items {
-			p.mu.Lock()
-			p.seen[grant.JobID+"/"+strconv.Itoa(item.Idx)]++
-			p.mu.Unlock()
+			if _, again := p.seen.Swap(grant.JobID+"/"+strconv.Itoa(item.Idx), true); again {
+				p.twice.Add(1)
+			}
 			p.got <- delivery{grant.JobID, at}
-			if _, err := queue.Results(ctx, grant.LeaseID, client.ItemResult{Idx: item.Idx, Status: client.Done}); err != nil && ctx.Err() == nil {
-				p.fail(fmt.Errorf("a result: %w", err))
+			if _, err := queue.Results(ctx, grant.LeaseID, client.ItemResult{Idx: item.Idx, Status: client.Done}); err != nil {
+				return fmt.Errorf("a result: %w", err)
 			}
 		}
-	}
-}
-
-func (p *parking) fail(err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.failed == nil {
-		p.failed = err
-	}
-}
-
-// twice is the number of items that were handed out more than once.
-func (p *parking) twice() (n int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, times := range p.seen {
-		if times > 1 {
-			n++
-		}
-	}
-	return n
-}
-
-// clear ends all polls.
-func (p *parking) clear() {
-	p.mu.Lock()
-	for _, leave := range p.leave {
-		leave()
-	}
-	p.mu.Unlock()
-	p.polls.Wait()
-	for _, done := range p.close {
-		done()
 	}
 }

@@ -1,7 +1,7 @@
 package bench
 
 import (
-	"container/heap"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sort"
 	"strconv"
 	"time"
 
@@ -59,24 +60,23 @@ func (c *QueueSim) Run(ctx context.Context, out io.Writer) error {
 	if c.Users < 2 || c.Pros < 1 || c.Pros >= c.Users || c.Workers < 1 || c.Models < 1 || c.Batch < 1 || c.Span < time.Minute {
 		return errors.New("queue-sim: at least 2 users with one in each class, 1 worker, 1 model, a batch of 1 and a minute")
 	}
-	full := shape{
-		users: c.Users, pros: c.Pros, whale: c.Mountain, gpus: c.Workers, models: c.Models, batch: c.Batch,
-		load: c.Load, service: c.Service, span: c.Span, lane: true, affinity: true, seed: c.Seed,
-	}
+	calm := *c
+	calm.Mountain, calm.Span = 0, min(c.Span, 30*time.Minute)
 	began := time.Now()
-	var runs []run
-	for _, r := range c.runs(full) {
-		if err := ctx.Err(); err != nil {
-			return err
+	var runs []*simulation
+	for _, sh := range []shape{
+		{name: "more work than GPUs, models told", QueueSim: *c, lane: true, affinity: true},
+		{name: "more work than GPUs, not told", QueueSim: *c, lane: true},
+		{name: "70 % load, models told", QueueSim: calm, demand: 0.7, lane: true, affinity: true},
+		{name: "70 % load, not told", QueueSim: calm, demand: 0.7, lane: true},
+	} {
+		s, err := simulate(sh)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return fmt.Errorf("queue-sim: %s: %w", sh.name, err)
 		}
-		s, err := simulate(r.shape)
-		if err != nil {
-			return fmt.Errorf("queue-sim: %s: %w", r.name, err)
-		}
-		r.simulation = s
-		runs = append(runs, r)
+		runs = append(runs, s)
 	}
-	main := runs[0].simulation
+	main := runs[0] // the one that is judged
 	main.tellShares(out, c.Window)
 	tellAffinity(out, runs)
 	if c.Out != "" {
@@ -85,52 +85,21 @@ func (c *QueueSim) Run(ctx context.Context, out io.Writer) error {
 		}
 		fmt.Fprintf(out, "plot: %s\n", c.Out)
 	}
-	fmt.Fprintf(out, "%s of %s simulated in %s\n", plural(len(runs), "run"), c.Span, time.Since(began).Round(time.Millisecond))
+	fmt.Fprintf(out, "%d runs of %s simulated in %s\n", len(runs), c.Span, time.Since(began).Round(time.Millisecond))
 	return main.verdict(c.Batches, c.Patience)
-}
-
-// run is a simulation with its name in the table.
-type run struct {
-	name  string
-	shape shape
-	*simulation
-}
-
-// runs are the simulations of one command; the first is the one that is judged.
-func (c *QueueSim) runs(full shape) []run {
-	calm := full
-	calm.whale, calm.demand, calm.lane = 0, 0.7, true
-	calm.span = min(calm.span, 30*time.Minute)
-	blind := func(s shape) shape { s.affinity = false; return s }
-	return []run{
-		{name: "more work than GPUs, models told", shape: full},
-		{name: "more work than GPUs, not told", shape: blind(full)},
-		{name: "70 % load, models told", shape: calm},
-		{name: "70 % load, not told", shape: blind(calm)},
-	}
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // simulation is one run: tenants who order, GPUs that work, and the machine between them.
 type simulation struct {
 	shape
-	world    *world
+	*world
 	rand     *rand.Rand
 	settings fsm.Settings
 	tenants  []*tenant
-	byUser   map[string]*tenant
-	jobs     map[string]*errand
-	gpus     []*gpu
-	idle     []*gpu // in the order they came
-	agenda   agenda
-	seq      int   // of events
-	retry    int64 // virtual time at which work that waits for a warm GPU goes to any; 0: none
+	jobs     map[string]errand
+	idle     []*gpu  // in the order they came
+	agenda   []event // the earliest first, and of those the one that was put there first
+	retry    int64   // virtual time at which work that waits for a warm GPU goes to any; 0: none
 	pending  []fsm.Proposal
 
 	fair     *fairness
@@ -146,18 +115,11 @@ type simulation struct {
 
 // shape is what a simulation looks like.
 type shape struct {
-	users, pros int // pros of users are in class pro, the others in class free
-	whale       int // items that user 0, a pro, orders at the beginning; 0: no whale
-	gpus        int
-	models      int           // that fit one GPU's memory
-	batch       int           // most items a GPU takes at once
-	load        time.Duration // to load a model
-	service     time.Duration // mean of an item
-	span        time.Duration // virtual time
-	demand      float64       // 0: who is no whale orders again at once; else the share of the GPUs' time that is ordered
-	affinity    bool          // GPUs tell what they have loaded
-	lane        bool          // overdue work has its lane
-	seed        uint64
+	QueueSim // user 0 is the whale, who orders the mountain if there is one
+	name     string
+	demand   float64 // 0: who is no whale orders again at once; else the share of the GPUs' time that is ordered
+	affinity bool    // GPUs tell what they have loaded
+	lane     bool    // overdue work has its lane
 }
 
 // gpu is a worker.
@@ -169,11 +131,11 @@ type gpu struct {
 
 // handout is one grant, as the plot needs it.
 type handout struct {
-	at     int64
-	tenant *tenant
-	cost   float64
-	lane   bool
-	due    []float64 // by class, so far
+	at      int64
+	tenant  *tenant
+	cost    float64
+	lane    bool
+	classes [2]flows // behind it
 }
 
 // simulate runs a shape in a folder of its own and removes it.
@@ -184,24 +146,22 @@ func simulate(sh shape) (_ *simulation, err error) {
 	}
 	defer os.RemoveAll(dir)
 	s := &simulation{
-		shape: sh, rand: rand.New(rand.NewPCG(sh.seed, 1)), settings: sh.settings(),
-		byUser: map[string]*tenant{}, jobs: map[string]*errand{}, fair: &fairness{},
+		shape: sh, rand: rand.New(rand.NewPCG(sh.Seed, 1)), settings: sh.settings(),
+		jobs: map[string]errand{}, fair: &fairness{},
 	}
 	if s.world, err = openWorld(dir, s.settings); err != nil {
 		return nil, err
 	}
-	defer s.world.close()
+	defer s.machine.Close()
 	if err := s.populate(); err != nil {
 		return nil, err
 	}
 	if err := s.run(); err != nil {
 		return nil, err
 	}
-	flows := make([]*flow, len(s.tenants))
-	for i, t := range s.tenants {
-		flows[i] = &t.flow
+	for _, t := range s.tenants {
+		s.fair.wait(&t.flow, int64(s.Span), false) // every window ends
 	}
-	s.fair.close(flows, s.world.now)
 	return s, nil
 }
 
@@ -219,7 +179,7 @@ func (sh shape) settings() fsm.Settings {
 	s.Budgets = fsm.Budgets{Upload: long, Execute: long, Queue: long, Run: long}
 	for _, p := range simPresets {
 		preset := s.Presets["interior"]
-		preset.ID, preset.Price = p.id, p.price
+		preset.ID, preset.Price = p.id, 1
 		s.Presets[p.id] = preset
 	}
 	return s
@@ -227,25 +187,19 @@ func (sh shape) settings() fsm.Settings {
 
 // run goes from event to event until the span is over.
 func (s *simulation) run() error {
-	for s.agenda.Len() > 0 {
-		next := s.agenda[0].at
-		if next > int64(s.span) {
-			break
-		}
-		s.world.now = next
-		for s.agenda.Len() > 0 && s.agenda[0].at == next {
-			if err := heap.Pop(&s.agenda).(event).do(); err != nil {
+	for len(s.agenda) > 0 && s.agenda[0].at <= int64(s.Span) {
+		for s.now = s.agenda[0].at; len(s.agenda) > 0 && s.agenda[0].at == s.now; s.agenda = s.agenda[1:] {
+			if err := s.agenda[0].do(); err != nil {
 				return err
 			}
 		}
-		if err := s.world.expire(); err != nil {
+		if err := s.expire(); err != nil {
 			return err
 		}
 		if err := s.lease(); err != nil {
 			return err
 		}
 	}
-	s.world.now = int64(s.span)
 	return nil
 }
 
@@ -259,7 +213,7 @@ func (s *simulation) lease() error {
 	s.pending = nil
 	var c fsm.Lease
 	for _, g := range asked {
-		w := fsm.Want{Worker: g.id, Poll: strconv.Itoa(g.polls), Max: s.batch}
+		w := fsm.Want{Worker: g.id, Poll: strconv.Itoa(g.polls), Max: s.Batch}
 		if s.affinity {
 			w.Loaded = g.warm
 		}
@@ -271,7 +225,7 @@ func (s *simulation) lease() error {
 	if len(ps) == 0 {
 		return nil
 	}
-	outcomes, err := s.world.apply(ps...)
+	outcomes, err := s.apply(ps...)
 	if err != nil || len(c.Wants) == 0 {
 		return err
 	}
@@ -281,29 +235,24 @@ func (s *simulation) lease() error {
 	}
 	if at := a.RetryAt - dawn; a.RetryAt != 0 && at != s.retry {
 		s.retry = at
-		s.at(max(at-s.world.now, 1), func() error { return nil })
+		s.at(max(at-s.now, 1), func() error { return nil })
 	}
-	return s.begin(slices.Clone(asked), a.Grants)
+	return s.begin(a.Grants)
 }
 
 // begin starts the GPUs that were granted something, in the order of the grants.
-func (s *simulation) begin(asked []*gpu, grants []*fsm.Grant) error {
-	var order []int
-	for i, g := range grants {
-		if g != nil {
-			order = append(order, i)
-		}
-	}
-	slices.SortFunc(order, func(a, b int) int { return int(grants[a].Lease.Fence) - int(grants[b].Lease.Fence) })
-	for _, i := range order {
-		g := asked[i]
-		s.idle = slices.DeleteFunc(s.idle, func(o *gpu) bool { return o == g })
-		g.polls++
-		s.work(g, grants[i])
+func (s *simulation) begin(grants []*fsm.Grant) error {
+	grants = slices.DeleteFunc(slices.Clone(grants), func(g *fsm.Grant) bool { return g == nil })
+	sort.Slice(grants, func(i, j int) bool { return grants[i].Lease.Fence < grants[j].Lease.Fence })
+	for _, grant := range grants {
+		at := slices.IndexFunc(s.idle, func(g *gpu) bool { return g.id == grant.Lease.Worker })
+		s.idle[at].polls++
+		s.work(s.idle[at], grant)
+		s.idle = slices.Delete(s.idle, at, at+1)
 	}
 	// Steady tenants order again before their last item is gone.
-	for _, i := range order {
-		if t := s.byUser[grants[i].Job.User]; s.demand == 0 && !t.whale && t.waiting <= s.batch {
+	for _, grant := range grants {
+		if t := s.jobs[grant.Lease.Job].tenant; s.demand == 0 && !t.whale && t.waiting <= s.Batch {
 			if err := s.order(t, s.size()); err != nil {
 				return err
 			}
@@ -319,17 +268,13 @@ const laneEvery = 10
 func (s *simulation) work(g *gpu, grant *fsm.Grant) {
 	l := grant.Lease
 	job := s.jobs[l.Job]
-	t, n, now := job.tenant, len(l.Granted), s.world.now
+	t, n, now := job.tenant, len(l.Granted), s.now
 	overdue := s.settings.Plans[t.class.name].MaxWait
 	lane := overdue > 0 && l.Fence%laneEvery == 0 && now-job.at >= overdue
 	cost := float64(n) * float64(grant.Job.Price)
 
 	s.fair.grant(&t.flow, now, cost, lane)
-	due := make([]float64, len(s.fair.classes))
-	for i, c := range s.fair.classes {
-		due[i] = c.ever
-	}
-	s.handouts = append(s.handouts, handout{now, t, cost, lane, due})
+	s.handouts = append(s.handouts, handout{now, t, cost, lane, [2]flows{*s.fair.classes[0], *s.fair.classes[1]}})
 	t.waiting -= n
 	t.leased += n
 	s.items += n
@@ -343,15 +288,15 @@ func (s *simulation) work(g *gpu, grant *fsm.Grant) {
 		g.warm = append(slices.Delete(slices.Clone(g.warm), at, at+1), l.Preset)
 		s.warm++
 	} else {
-		took += int64(s.shape.load)
+		took += int64(s.Load)
 		s.loads++
 		g.warm = append(slices.Clone(g.warm), l.Preset)
-		g.warm = g.warm[max(0, len(g.warm)-s.models):]
+		g.warm = g.warm[max(0, len(g.warm)-s.Models):]
 	}
 	s.loading += took
 	c := fsm.Report{Fence: l.Fence}
 	for _, idx := range l.Granted {
-		spent := s.exponential(s.service)
+		spent := s.exponential(s.Service)
 		took += spent
 		s.busy += spent
 		c.Results = append(c.Results, fsm.ItemResult{Idx: idx, Done: true})
@@ -371,7 +316,6 @@ type tenant struct {
 	flow
 	id              string
 	waiting, leased int
-	most            int // leased at once
 	orders          int
 	whale           bool
 }
@@ -379,71 +323,52 @@ type tenant struct {
 // errand is a job of a tenant.
 type errand struct {
 	tenant *tenant
-	preset string
 	at     int64 // ns, virtual: when it was queued
 }
 
-// presets of the simulation: popularity in percent.
+// presets of the simulation: popularity in percent. An item of each costs one credit.
 var simPresets = []struct {
 	id      string
 	percent int
-	price   int64
-}{{"interior", 50, 1}, {"seller", 25, 1}, {"portrait", 15, 1}, {"upscale", 10, 1}}
+}{{"interior", 50}, {"seller", 25}, {"portrait", 15}, {"upscale", 10}}
 
 // populate signs everybody in and puts the first orders and GPUs on the agenda.
 func (s *simulation) populate() error {
-	classes := map[string]*flows{}
 	for _, name := range []string{"free", "pro"} {
-		classes[name] = s.fair.class(name, s.settings.Plans[name].Weight)
+		s.fair.classes = append(s.fair.classes, &flows{name: name, weight: float64(s.settings.Plans[name].Weight)})
 	}
 	var ps []fsm.Proposal
-	for i := range s.users {
-		plan := "free"
-		if i < s.pros {
-			plan = "pro"
+	for i := range s.Users {
+		t := &tenant{id: "u_" + strconv.Itoa(i), whale: i == 0 && s.Mountain > 0}
+		t.class, ps = s.fair.classes[0], append(ps, fsm.Propose(fsm.SignIn{NewID: t.id}))
+		if i < s.Pros {
+			t.class, ps = s.fair.classes[1], append(ps, fsm.Propose(fsm.SetPlan{User: t.id, Plan: "pro"}))
 		}
-		t := &tenant{id: "u_" + strconv.Itoa(i), whale: i == 0 && s.whale > 0, most: s.settings.Plans[plan].MaxLeased}
-		t.class = classes[plan]
-		s.tenants, s.byUser[t.id] = append(s.tenants, t), t
-		ps = append(ps, signIn(t.id, plan)...)
-	}
-	for i := range s.shape.gpus {
-		s.gpus = append(s.gpus, &gpu{id: "g" + strconv.Itoa(i)})
-	}
-	s.idle = slices.Clone(s.gpus)
-	if err := s.world.applyMany(ps); err != nil {
-		return err
-	}
-	for _, t := range s.tenants {
+		s.tenants = append(s.tenants, t)
 		s.arrive(t)
 	}
-	return nil
+	for i := range s.Workers {
+		s.idle = append(s.idle, &gpu{id: "g" + strconv.Itoa(i)})
+	}
+	return s.applyMany(ps)
 }
 
 // arrive puts a tenant's first order on the agenda.
 func (s *simulation) arrive(t *tenant) {
 	switch {
 	case t.whale:
-		s.at(0, func() error {
-			const most = 500
-			for left := s.whale; left > 0; left -= most {
-				if err := s.order(t, min(left, most)); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+		const most = 500
+		for left := s.Mountain; left > 0; left -= most {
+			s.at(0, func() error { return s.order(t, min(left, most)) })
+		}
 	case s.demand > 0:
-		s.at(s.thinking(), func() error { return s.orderAgain(t) })
+		s.at(s.thinking(), func() error {
+			s.arrive(t) // for the next one
+			return s.order(t, s.size())
+		})
 	default:
 		s.at(s.exponential(time.Minute), func() error { return s.order(t, s.size()) })
 	}
-}
-
-// orderAgain is an order at random, and the next one.
-func (s *simulation) orderAgain(t *tenant) error {
-	s.at(s.thinking(), func() error { return s.orderAgain(t) })
-	return s.order(t, s.size())
 }
 
 // meanSize is the mean number of items of an order.
@@ -453,7 +378,7 @@ func (s *simulation) size() int { return 1 + int(s.rand.ExpFloat64()*(meanSize-1
 
 // thinking is the time between two orders of a tenant that makes the demand.
 func (s *simulation) thinking() int64 {
-	each := s.service.Seconds() * meanSize * float64(s.users) / (float64(s.shape.gpus) * s.demand)
+	each := s.Service.Seconds() * meanSize * float64(s.Users) / (float64(s.Workers) * s.demand)
 	return s.exponential(time.Duration(each * 1e9))
 }
 
@@ -470,8 +395,8 @@ func (s *simulation) order(t *tenant, items int) error {
 	}
 	t.orders++
 	id := fmt.Sprintf("j%d.%d", t.orders, len(s.jobs))
-	s.jobs[id] = &errand{tenant: t, preset: simPresets[at].id, at: s.world.now}
-	if err := s.world.applyMany(order(t.id, id, simPresets[at].id, items)); err != nil {
+	s.jobs[id] = errand{tenant: t, at: s.now}
+	if err := s.applyMany(order(t.id, id, simPresets[at].id, items)); err != nil {
 		return err
 	}
 	t.waiting += items
@@ -481,7 +406,7 @@ func (s *simulation) order(t *tenant, items int) error {
 
 // standing tells the watch whether a tenant is to be served now.
 func (s *simulation) standing(t *tenant) {
-	s.fair.wait(&t.flow, s.world.now, t.waiting > 0 && t.leased < t.most)
+	s.fair.wait(&t.flow, s.now, t.waiting > 0 && t.leased < s.settings.Plans[t.class.name].MaxLeased)
 }
 
 // dawn is the machine's clock when a simulation begins, summer the wall clock: both far from zero, so that a
@@ -522,8 +447,6 @@ func openWorld(dir string, s fsm.Settings) (*world, error) {
 	return w, stopped
 }
 
-func (w *world) close() error { return w.machine.Close() }
-
 // apply makes one entry of the proposals. A refusal is an error: the simulation asks for nothing it may not have.
 func (w *world) apply(ps ...fsm.Proposal) ([]fsm.Outcome, error) {
 	w.index++
@@ -542,12 +465,10 @@ func (w *world) apply(ps ...fsm.Proposal) ([]fsm.Outcome, error) {
 
 // applyMany is apply in as many entries as the proposals need.
 func (w *world) applyMany(ps []fsm.Proposal) error {
-	for len(ps) > 0 {
-		n := min(len(ps), entryLimit)
-		if _, err := w.apply(ps[:n]...); err != nil {
+	for some := range slices.Chunk(ps, entryLimit) {
+		if _, err := w.apply(some...); err != nil {
 			return err
 		}
-		ps = ps[n:]
 	}
 	return nil
 }
@@ -560,15 +481,6 @@ func (w *world) expire() error {
 		}
 	}
 	return nil
-}
-
-// signIn proposes a user of a plan.
-func signIn(user, plan string) []fsm.Proposal {
-	ps := []fsm.Proposal{fsm.Propose(fsm.SignIn{NewID: user})}
-	if plan != "free" {
-		ps = append(ps, fsm.Propose(fsm.SetPlan{User: user, Plan: plan}))
-	}
-	return ps
 }
 
 // order proposes a whole job, from its debit to the queue.
@@ -588,7 +500,7 @@ func order(user, id, preset string, items int) []fsm.Proposal {
 // tellShares prints who got how much, against what their weight entitles them to.
 func (s *simulation) tellShares(out io.Writer, window int) {
 	all := s.fair.total + s.fair.lane
-	t := report.NewTable(out, fmt.Sprintf("%d items handed out in %d grants, %s of virtual time", s.items, len(s.handouts), s.span),
+	t := report.NewTable(out, fmt.Sprintf("%d items handed out in %d grants, %s of virtual time", s.items, len(s.handouts), s.Span),
 		"class", "weight", "share %", "its weight's %", fmt.Sprintf("worst of %d grants", window), "worst lag, credits")
 	var due float64
 	for _, c := range s.fair.classes {
@@ -605,8 +517,8 @@ func (s *simulation) tellShares(out io.Writer, window int) {
 	for _, c := range s.fair.classes {
 		t.AppendRow(s.userRow(c.name, func(u *tenant) bool { return u.class == c && !u.whale }))
 	}
-	if s.whale > 0 {
-		t.AppendRow(s.userRow(fmt.Sprintf("the one with %d items", s.whale), func(u *tenant) bool { return u.whale }))
+	if s.Mountain > 0 {
+		t.AppendRow(s.userRow(fmt.Sprintf("the one with %d items", s.Mountain), func(u *tenant) bool { return u.whale }))
 	}
 	t.Render()
 }
@@ -614,39 +526,27 @@ func (s *simulation) tellShares(out io.Writer, window int) {
 func (s *simulation) userRow(name string, which func(*tenant) bool) table.Row {
 	var ratio, lag []float64
 	var longest int64
-	n := 0
 	for _, u := range s.tenants {
 		if !which(u) {
 			continue
 		}
-		n++
-		if r := u.ratio(); !math.IsNaN(r) {
-			ratio = append(ratio, r)
+		if u.wanted > 0 {
+			ratio = append(ratio, u.got/u.wanted)
 		}
 		lag = append(lag, u.worst)
 		longest = max(longest, u.longest)
 	}
-	f := func(values []float64, p int) string { return fmt.Sprintf("%.2f", percentile(values, p)) }
-	return table.Row{name, n, f(ratio, 1), f(ratio, 50), f(ratio, 99), f(lag, 50), f(lag, 99), f(lag, 100),
-		fmt.Sprintf("%.2f", percentile(lag, 100)/float64(s.batch)), time.Duration(longest).Round(time.Second)}
+	f := func(values []float64, p int) string { return fmt.Sprintf("%.2f", report.Percentile(values, p)) }
+	return table.Row{name, len(lag), f(ratio, 1), f(ratio, 50), f(ratio, 99), f(lag, 50), f(lag, 99), f(lag, 100),
+		fmt.Sprintf("%.2f", report.Percentile(lag, 100)/float64(s.Batch)), time.Duration(longest).Round(time.Second)}
 }
 
 // worstWindow is the least share, of what was due, that a class got in any window of so many grants of the fair order.
 func (s *simulation) worstWindow(class, window int) string {
-	name := s.fair.classes[class].name
-	got := []float64{0}
-	due := []float64{0}
-	for _, h := range s.handouts {
-		sum := got[len(got)-1]
-		if h.tenant.class.name == name {
-			sum += h.cost
-		}
-		got, due = append(got, sum), append(due, h.due[class])
-	}
-	worst := math.Inf(1)
-	for i := window; i < len(got); i++ {
-		if d := due[i] - due[i-window]; d > 0 {
-			worst = min(worst, (got[i]-got[i-window])/d)
+	all, worst := append([]handout{{}}, s.handouts...), math.Inf(1)
+	for i := window; i < len(all); i++ {
+		if from, to := all[i-window].classes[class], all[i].classes[class]; to.ever > from.ever {
+			worst = min(worst, (to.got-from.got)/(to.ever-from.ever))
 		}
 	}
 	if math.IsInf(worst, 1) {
@@ -663,11 +563,11 @@ func (s *simulation) plot(path string) error {
 	shares := panel{title: "Share of all work, %"}
 	all, byName := make([]float64, buckets), map[string][]float64{}
 	for _, h := range s.handouts {
-		b := min(int(h.at*buckets/int64(s.span)), buckets-1)
+		b := min(int(h.at*buckets/int64(s.Span)), buckets-1)
 		all[b] += h.cost
 		names := []string{h.tenant.class.name}
 		if h.tenant.whale {
-			names = append(names, fmt.Sprintf("the user with %d items", s.whale))
+			names = append(names, fmt.Sprintf("the user with %d items", s.Mountain))
 		}
 		if h.lane {
 			names = append(names, "overdue lane")
@@ -680,7 +580,7 @@ func (s *simulation) plot(path string) error {
 		}
 	}
 	for b := range buckets {
-		shares.labels = append(shares.labels, fmt.Sprintf("%.3g min", s.span.Minutes()*float64(b+1)/buckets))
+		shares.labels = append(shares.labels, fmt.Sprintf("%.3g min", s.Span.Minutes()*float64(b+1)/buckets))
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		for b := range all {
@@ -691,17 +591,11 @@ func (s *simulation) plot(path string) error {
 	return plot(path, shares)
 }
 
-// percentile sorts values and gives the one below which so many percent lie; 0 of none.
-func percentile(values []float64, percent int) float64 {
-	slices.Sort(values)
-	return report.Within(values, percent)
-}
-
 // tellAffinity compares the runs.
-func tellAffinity(out io.Writer, runs []run) {
+func tellAffinity(out io.Writer, runs []*simulation) {
 	t := report.NewTable(out, "Model affinity", "run", "items", "grants", "found warm %", "models loaded", "GPU time loading %", "items per GPU hour", "longest wait of an item")
 	for _, r := range runs {
-		hours := r.span.Hours() * float64(r.shape.gpus)
+		hours := r.Span.Hours() * float64(r.Workers)
 		t.AppendRow(table.Row{r.name, r.done, len(r.handouts), percent(float64(r.warm), float64(len(r.handouts))), r.loads,
 			percent(float64(r.loading), float64(r.loading+r.busy)), fmt.Sprintf("%.0f", float64(r.done)/hours), time.Duration(r.waited).Round(time.Second)})
 	}
@@ -719,11 +613,7 @@ func percent(part, whole float64) string {
 // time, so that this bounds starvation too; patience (0: none) bounds it in time.
 func (s *simulation) verdict(batches float64, patience time.Duration) error {
 	var broken []error
-	var price int64
-	for _, p := range simPresets {
-		price = max(price, p.price)
-	}
-	bound := batches * float64(s.batch) * float64(price)
+	bound := batches * float64(s.Batch)
 	worst := map[*flows]*tenant{}
 	for _, u := range s.tenants {
 		if w := worst[u.class]; w == nil || u.worst > w.worst {
@@ -787,9 +677,8 @@ type flow struct {
 	base    float64 // class.each when the stretch began
 	open    bool    // work waits and the cap leaves room
 	wanted  float64 // due, ever
-	grants  int
-	since   int64 // virtual time from which it has waited for its next grant
-	longest int64 // ns it waited at most
+	since   int64   // virtual time from which it has waited for its next grant
+	longest int64   // ns it waited at most
 }
 
 // flows is a class: users that share equally what the class gets by its weight.
@@ -808,12 +697,6 @@ type fairness struct {
 	classes []*flows
 	total   float64 // handed out by the fair order
 	lane    float64 // handed out by the overdue lane
-}
-
-func (f *fairness) class(name string, weight int64) *flows {
-	c := &flows{name: name, weight: float64(weight)}
-	f.classes = append(f.classes, c)
-	return c
 }
 
 // wait says whether a user is to be served now: it has ready work, and its cap leaves room.
@@ -844,7 +727,6 @@ func (f *fairness) wait(u *flow, now int64, open bool) {
 func (f *fairness) grant(u *flow, now int64, cost float64, lane bool) {
 	u.longest = max(u.longest, now-u.since)
 	u.since = now
-	u.grants++
 	c := u.class
 	u.look(c.each - u.base)
 	c.look(c.wanted)
@@ -876,47 +758,14 @@ func (f *fairness) accrue(cost float64) {
 	}
 }
 
-// close ends every window.
-func (f *fairness) close(users []*flow, now int64) {
-	for _, u := range users {
-		f.wait(u, now, false)
-	}
-}
-
-// ratio is got by due; NaN if nothing was due.
-func (u *flow) ratio() float64 {
-	if u.wanted <= 0 {
-		return math.NaN()
-	}
-	return u.got / u.wanted
-}
-
 // event is something that happens at a time.
 type event struct {
-	at  int64
-	seq int
-	do  func() error
-}
-
-// agenda is a heap of events: the earliest first, and of those the one that was put there first.
-type agenda []event
-
-func (a agenda) Len() int { return len(a) }
-func (a agenda) Less(i, j int) bool {
-	return a[i].at < a[j].at || a[i].at == a[j].at && a[i].seq < a[j].seq
-}
-func (a agenda) Swap(i, j int) { a[i], a[j] = a[j], a[i] }
-
-// Push and Pop are for container/heap.
-func (a *agenda) Push(e any) { *a = append(*a, e.(event)) }
-func (a *agenda) Pop() any {
-	last := (*a)[len(*a)-1]
-	*a = (*a)[:len(*a)-1]
-	return last
+	at int64
+	do func() error
 }
 
 // at puts something on the agenda, in so many ns from now.
 func (s *simulation) at(in int64, do func() error) {
-	s.seq++
-	heap.Push(&s.agenda, event{s.world.now + in, s.seq, do})
+	at := s.now + max(in, 0)
+	s.agenda = slices.Insert(s.agenda, sort.Search(len(s.agenda), func(i int) bool { return s.agenda[i].at > at }), event{at, do})
 }

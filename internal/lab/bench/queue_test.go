@@ -10,7 +10,7 @@ import (
 
 func TestQueue_command(t *testing.T) {
 	t.Parallel()
-	c := Queue{Waiters: []int{1, 60}, Samples: 5, Idle: 2 * time.Second, Nodes: 3, JSON: true, Limit: 2 * time.Minute}
+	c := Queue{Waiters: []int{1, 60, 60}, Samples: 5, Idle: 2 * time.Second, Nodes: 3, JSON: true, Limit: 2 * time.Minute}
 	var out strings.Builder
 	if err := c.Run(context.Background(), &out); err != nil {
 		t.Fatal(err)

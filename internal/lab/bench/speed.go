@@ -75,74 +75,56 @@ type Spread struct {
 	Most   float64 `json:"most"`
 }
 
-func spread(values []float64) Spread {
-	slices.Sort(values)
-	n := len(values)
-	if n == 0 {
-		return Spread{}
+// ratios is the spread of a figure of some runs by that of others, round by round. There is at least one.
+func ratios[R any](of, by []R, figure func(R) float64) Spread {
+	n, values := len(of), make([]float64, len(of))
+	for i := range of {
+		values[i] = figure(of[i]) / figure(by[i])
 	}
+	slices.Sort(values)
 	return Spread{Median: (values[(n-1)/2] + values[n/2]) / 2, Least: values[0], Most: values[n-1]}
 }
 
-func (s *Speed) check() error {
-	if len(s.Clients) == 0 || slices.Min(s.Clients) < 1 || s.Rounds < 1 || s.Nodes < 1 || s.For <= 0 || s.Warm < 0 || s.Rate < 0 {
-		return errors.New("at least one client, round and node, and a time to measure")
-	}
-	if slices.Contains(s.Against, "none") && len(s.Against) > 1 {
-		return errors.New("--against none, or others, not both")
-	}
-	return nil
-}
+func (r SpeedRun) throughput() float64 { return r.PerSecond }
+
+func (r SpeedRun) p50() float64 { return r.P50 }
+
+func (r SpeedRun) p99() float64 { return r.P99 }
 
 // run measures a scenario and prints.
-func (s *Speed) run(ctx context.Context, out io.Writer, what scenario) (err error) {
-	defer func() {
+func (s *Speed) run(ctx context.Context, out io.Writer, what scenario) error {
+	return report.Measure(ctx, out, what.name, s.JSON, s.Limit, func(ctx context.Context) (f *SpeedFigures, err error) {
+		if _, err := findPostgres(what.name); err != nil && slices.Contains(s.Against, postgresName) {
+			return nil, err
+		}
+		r, err := s.open(ctx)
 		if err != nil {
-			err = fmt.Errorf("bench %s: %w", what.name, err)
+			return nil, err
 		}
-	}()
-	if err := s.check(); err != nil {
-		return err
-	}
-	if slices.Contains(s.Against, postgresName) {
-		if _, err := findPostgres(what.name); err != nil {
-			return err
+		if f, err = s.compare(ctx, r, what); err == nil && s.Plot != "" {
+			err = f.plot(s.Plot)
 		}
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, s.Limit, fmt.Errorf("it took longer than %s", s.Limit))
-	defer cancel()
-	if err := rig.RaiseFiles(8*slices.Max(s.Clients) + 1024); err != nil {
-		return err
-	}
-	f, err := s.measure(ctx, what)
-	if err != nil {
-		return err
-	}
-	if s.Plot != "" {
-		if err := f.plot(s.Plot); err != nil {
-			return err
-		}
-	}
-	return report.Show(out, s.JSON, f)
+		return f, errors.Join(err, r.Close())
+	})
 }
 
-// measure starts a cluster, or joins one, and runs a scenario on it.
-func (s *Speed) measure(ctx context.Context, what scenario) (f *SpeedFigures, err error) {
-	r, err := s.open(ctx)
-	if err != nil {
+// open checks the flags, and starts a cluster or joins one.
+func (s *Speed) open(ctx context.Context) (*rig.Rig, error) {
+	if len(s.Clients) == 0 || slices.Min(s.Clients) < 1 || s.Rounds < 1 || s.Nodes < 1 || s.For <= 0 || s.Warm < 0 || s.Rate < 0 {
+		return nil, errors.New("at least one client, round and node, and a time to measure")
+	}
+	if slices.Contains(s.Against, "none") && len(s.Against) > 1 {
+		return nil, errors.New("--against none, or others, not both")
+	}
+	if err := rig.RaiseFiles(8*slices.Max(s.Clients) + 1024); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	return s.compare(ctx, r, what)
-}
-
-func (s *Speed) open(ctx context.Context) (*rig.Rig, error) {
 	if s.Operator == "" {
 		return rig.Start(ctx, rig.Plan{Nodes: s.Nodes, Binary: s.Binary, LogStore: s.LogStore})
 	}
 	r, err := rig.Join(s.Operator, s.Plan)
 	if err == nil {
-		s.Nodes = r.Wire.Servers()
+		s.Nodes = len(r.Nodes)
 	}
 	return r, err
 }
@@ -150,34 +132,34 @@ func (s *Speed) open(ctx context.Context) (*rig.Rig, error) {
 // compare runs all systems in turn, round by round.
 func (s *Speed) compare(ctx context.Context, r *rig.Rig, what scenario) (f *SpeedFigures, err error) {
 	f = &SpeedFigures{Scenario: what.name, Machine: rig.Machine(), Nodes: s.Nodes, Rate: s.Rate}
-	systems := []system{&ours{r, what}}
+	systems := []*system{{name: "stoker", drive: func(ctx context.Context, clients int) (SpeedRun, error) { return s.ours(ctx, r, what, clients) }}}
 	for _, name := range s.Against {
-		var beside system
+		beside := &system{name: name}
+		defer beside.stop()
 		switch name {
 		case "none":
 			continue
 		case bareName:
-			beside, err = s.startBare(ctx, r, what.bare)
+			err = s.startBare(ctx, r, beside, what.bare)
 		case postgresName:
-			beside, err = s.startPostgres(ctx, r, what.name)
+			err = (&postgres{scenario: what.name}).start(ctx, r, beside, s)
 		default:
-			beside, err = s.startPeer(ctx, r, name, peerKinds[name])
+			err = s.startPeer(ctx, r, beside, peerKinds[name])
 		}
 		if err != nil {
 			return nil, err
 		}
-		defer beside.stop()
 		systems = append(systems, beside)
 	}
 	for round := range s.Rounds {
 		for _, n := range s.Clients {
 			for _, sys := range systems {
-				fmt.Fprintf(os.Stderr, "%s, round %d of %d: %s, %d clients\n", what.name, round+1, s.Rounds, sys.name(), n)
-				run, err := sys.drive(ctx, n, s)
+				fmt.Fprintf(os.Stderr, "%s, round %d of %d: %s, %d clients\n", what.name, round+1, s.Rounds, sys.name, n)
+				run, err := sys.drive(ctx, n)
 				if err != nil {
-					return nil, fmt.Errorf("%s with %d clients: %w", sys.name(), n, err)
+					return nil, fmt.Errorf("%s with %d clients: %w", sys.name, n, err)
 				}
-				run.Round, run.System, run.Clients = round+1, sys.name(), n
+				run.Round, run.System, run.Clients = round+1, sys.name, n
 				f.Runs = append(f.Runs, run)
 			}
 		}
@@ -214,24 +196,18 @@ func (f *SpeedFigures) compare() {
 	names, clients := f.systems()
 	for _, name := range names[1:] {
 		for _, n := range clients {
-			var per, p50, p99 []float64
-			theirs := f.of(name, n)
-			for i, our := range f.of(names[0], n) {
-				per = append(per, our.PerSecond/theirs[i].PerSecond)
-				p50 = append(p50, our.P50/theirs[i].P50)
-				p99 = append(p99, our.P99/theirs[i].P99)
-			}
+			ours, theirs := f.of(names[0], n), f.of(name, n)
 			f.Ratios = append(f.Ratios, SpeedRatio{
-				Against: name, Clients: n, Throughput: spread(per), P50: spread(p50), P99: spread(p99),
+				Against: name, Clients: n, Throughput: ratios(ours, theirs, SpeedRun.throughput), P50: ratios(ours, theirs, SpeedRun.p50), P99: ratios(ours, theirs, SpeedRun.p99),
 			})
 		}
 	}
 }
 
-// median is the run of the rounds with a middling throughput: all its figures are of one run.
-func median(runs []SpeedRun) SpeedRun {
+// median is the run of the rounds in which a figure was middling: all its figures are of one run.
+func median[R any](runs []R, figure func(R) float64) R {
 	runs = slices.Clone(runs)
-	sort.Slice(runs, func(i, j int) bool { return runs[i].PerSecond < runs[j].PerSecond })
+	sort.Slice(runs, func(i, j int) bool { return figure(runs[i]) < figure(runs[j]) })
 	return runs[(len(runs)-1)/2]
 }
 
@@ -246,7 +222,7 @@ func (f *SpeedFigures) Print(out io.Writer) {
 		"clients", "system", "ops/s", "p50 ms", "p99", "p99.9", "max", "bytes/op", "fsyncs/op", "CPU µs/op", "client's", "peak MB")
 	for _, n := range clients {
 		for _, name := range names {
-			r := median(f.of(name, n))
+			r := median(f.of(name, n), SpeedRun.throughput)
 			t.AppendRow([]any{n, name, fmt.Sprintf("%.0f", r.PerSecond), two(r.P50), two(r.P99), two(r.P999), two(r.Max), known(r.Bytes, "%.0f"),
 				known(r.Syncs, "%.3f"), known(r.CPU, "%.0f"), known(r.ClientCPU, "%.0f"), known(r.PeakMB, "%.0f")})
 		}
@@ -280,14 +256,11 @@ func (f *SpeedFigures) plot(path string) error {
 			}
 			l := line{name: name}
 			for _, n := range clients {
-				l.values = append(l.values, of(median(f.of(name, n))))
+				l.values = append(l.values, of(median(f.of(name, n), SpeedRun.throughput)))
 			}
 			p.lines = append(p.lines, l)
 		}
 		return p
 	}
-	return plot(path,
-		draw(f.Scenario+": operations a second", func(r SpeedRun) float64 { return r.PerSecond }),
-		draw("p50, ms", func(r SpeedRun) float64 { return r.P50 }),
-		draw("p99, ms", func(r SpeedRun) float64 { return r.P99 }))
+	return plot(path, draw(f.Scenario+": operations a second", SpeedRun.throughput), draw("p50, ms", SpeedRun.p50), draw("p99, ms", SpeedRun.p99))
 }

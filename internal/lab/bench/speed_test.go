@@ -2,6 +2,7 @@ package bench
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -102,7 +103,7 @@ func TestSpeedFigures_ratios(t *testing.T) {
 	if r := f.Ratios[0]; r.Against != "etcd" || r.Throughput != (Spread{2, 2, 2}) || r.P99 != (Spread{0.5, 0.5, 0.5}) {
 		t.Errorf("%+v", r)
 	}
-	if m := median(f.of("stoker", 64)); m.Round != 1 {
+	if m := median(f.of("stoker", 64), SpeedRun.throughput); m.Round != 1 {
 		t.Errorf("the middling round of 200, 100, 400 is %d", m.Round)
 	}
 	var out strings.Builder
@@ -127,6 +128,13 @@ func TestCheck_verdict(t *testing.T) {
 	err := c.judge(&strings.Builder{}, now, was)
 	if err == nil || !strings.Contains(err.Error(), "create has 60 %") || !strings.Contains(err.Error(), "mixed has no recorded ratio") {
 		t.Errorf("six tenths, and one without a record: %v", err)
+	}
+}
+
+// TestCheck_refuses: without a round there is no ratio.
+func TestCheck_refuses(t *testing.T) {
+	if err := (&Check{For: time.Second}).Run(t.Context(), io.Discard); err == nil || !strings.Contains(err.Error(), "at least one") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -1,15 +1,15 @@
 package bench
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/signal"
 	"strconv"
-	"syscall"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -19,47 +19,89 @@ import (
 )
 
 // system is one of those that are measured.
-type system interface {
-	name() string
-	// drive has so many clients do it, for so long.
-	drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error)
-	stop() // does nothing for the cluster, which goes on
+type system struct {
+	name  string
+	drive func(ctx context.Context, clients int) (SpeedRun, error)
+
+	hosts    []string // for clients
+	servers  []*local.Process
+	patience time.Duration // for each server to clean up, before it is killed
 }
 
-// ours is the cluster in a scenario.
-type ours struct {
-	rig  *rig.Rig
-	what scenario
+// launch starts a server that is to take clients at a port.
+func (sys *system) launch(r *rig.Rig, port int, program string, args ...string) error {
+	name := fmt.Sprintf("%s-%d", sys.name, len(sys.servers)+1)
+	p, err := local.Launch(local.Command{Name: name, Path: program, Args: args, Log: r.File(name + ".log")})
+	if err == nil {
+		sys.hosts, sys.servers = append(sys.hosts, local.Addr(port)), append(sys.servers, p)
+	}
+	return err
 }
 
-func (o *ours) name() string { return "stoker" }
+// ready waits until all servers take connections. Their clients wait for the rest.
+func (sys *system) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("it did not start in a minute"))
+	defer cancel()
+	return local.Parallel(ctx, len(sys.servers), 1, func(ctx context.Context, i int) error {
+		return sys.servers[i].Await(ctx, "listening", func() bool {
+			conn, err := net.Dial("tcp", sys.hosts[i])
+			return err == nil && conn.Close() == nil
+		})
+	})
+}
 
-func (o *ours) stop() {}
+// serve starts one server at a free address, and waits for it.
+func (sys *system) serve(ctx context.Context, r *rig.Rig, program string, args func(host string) []string) error {
+	free, err := local.Anywhere(1)
+	if err != nil {
+		return err
+	}
+	if err := sys.launch(r, free[0].HTTP, program, args(local.Addr(free[0].HTTP))...); err != nil {
+		return err
+	}
+	return sys.ready(ctx)
+}
 
-func (o *ours) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
-	do, times, err := o.what.prepare(ctx, o.rig, clients)
+func (sys *system) stop() {
+	for _, p := range sys.servers {
+		_ = p.StopWithin(sys.patience) // it fails by killing the server
+	}
+}
+
+func (sys *system) pids() (pids []int) {
+	for _, p := range sys.servers {
+		pids = append(pids, p.Pid())
+	}
+	return pids
+}
+
+// ours drives the cluster in a scenario.
+func (s *Speed) ours(ctx context.Context, r *rig.Rig, what scenario, clients int) (SpeedRun, error) {
+	do, times, err := what.prepare(ctx, r, clients)
 	if err != nil {
 		return SpeedRun{}, fmt.Errorf("preparing: %w", err)
 	}
-	if err := o.rig.AwaitCopies(ctx); err != nil {
+	if err := r.AwaitCopies(ctx); err != nil {
 		return SpeedRun{}, err
 	}
-	synced, err := o.rig.Syncs(ctx)
+	synced, err := r.Syncs()
 	if err != nil {
 		return SpeedRun{}, err
 	}
-	run, err := watch(o.rig.Processes(), func() (drive.Row, error) { return s.loop(ctx, clients, times, do) })
+	run, err := s.loop(ctx, r.Processes(), clients, times, do)
 	if err != nil {
 		return run, err
 	}
-	now, err := o.rig.Syncs(ctx)
+	now, err := r.Syncs()
 	run.Syncs = (now - synced) / float64(run.All)
-	return run, errors.Join(err, o.rig.AwaitCopies(ctx)) // nor shall the next system pay for them
+	return run, errors.Join(err, r.AwaitCopies(ctx)) // nor shall the next system pay for them
 }
 
-// loop drives in the way that the flags say.
-func (s *Speed) loop(ctx context.Context, clients, times int, do drive.Do) (drive.Row, error) {
-	return drive.Loop(ctx, clients, s.Rate, drive.Span{Warm: s.Warm, For: s.For, Ops: times}, do)
+// loop drives processes in the way that the flags say.
+func (s *Speed) loop(ctx context.Context, pids []int, clients, times int, do drive.Do) (SpeedRun, error) {
+	return watch(pids, func() (drive.Row, error) {
+		return drive.Loop(ctx, clients, s.Rate, drive.Span{Warm: s.Warm, For: s.For, Ops: times}, do)
+	})
 }
 
 // watch drives, and divides what the processes used meanwhile by what was done. The warm-up is in both.
@@ -95,12 +137,7 @@ type Bare struct {
 
 // Run serves until it is told to end.
 func (b *Bare) Run(ctx context.Context, _ io.Writer) error {
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
-	defer stop()
-	answer := make([]byte, b.Answer)
-	for i := range answer {
-		answer[i] = 'x'
-	}
+	answer := bytes.Repeat([]byte("x"), b.Answer)
 	server := &fasthttp.Server{Handler: func(c *fasthttp.RequestCtx) {
 		c.SetContentType("application/json")
 		c.SetBody(answer)
@@ -109,57 +146,26 @@ func (b *Bare) Run(ctx context.Context, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	failed := make(chan error, 1)
-	go func() { failed <- server.Serve(ln) }()
-	select {
-	case err := <-failed:
-		return err
-	case <-ctx.Done():
-		return server.Shutdown()
-	}
+	context.AfterFunc(ctx, func() { ln.Close() })
+	return server.Serve(ln)
 }
 
 // bareName is what it is called.
 const bareName = "bare"
 
-// bareServer is one, with a client.
-type bareServer struct {
-	call    bareCall
-	wire    *rig.Wire
-	process *local.Process
-}
-
-func (s *Speed) startBare(ctx context.Context, r *rig.Rig, call bareCall) (system, error) {
-	free, err := local.Anywhere(1)
-	if err != nil {
-		return nil, err
-	}
-	host := net.JoinHostPort("127.0.0.1", strconv.Itoa(free[0].HTTP))
-	p, err := local.Launch(local.Command{
-		Name: "bare server", Path: s.Binary, Log: r.File("bare.log"),
-		Args: []string{"bench", "bare-server", "--http", host, "--answer", strconv.Itoa(call.answer)},
+func (s *Speed) startBare(ctx context.Context, r *rig.Rig, sys *system, call bareCall) error {
+	err := sys.serve(ctx, r, s.Binary, func(host string) []string {
+		return []string{"bench", "bare-server", "--http", host, "--answer", strconv.Itoa(call.answer)}
 	})
-	if err != nil {
-		return nil, err
-	}
-	if err := listens(ctx, host, p); err != nil {
-		p.Kill()
-		return nil, err
-	}
-	return &bareServer{call, rig.NewWire(host), p}, nil
-}
-
-func (b *bareServer) name() string { return bareName }
-func (b *bareServer) stop()        { b.process.Kill() }
-
-func (b *bareServer) drive(ctx context.Context, clients int, s *Speed) (SpeedRun, error) {
-	return watch([]int{b.process.Pid()}, func() (drive.Row, error) {
-		return s.loop(ctx, clients, 0, func(context.Context, int) error {
-			answer, err := b.wire.Exchange(0, b.call.method, "/", "", b.call.body)
-			if err == nil && len(answer) != b.call.answer {
-				err = fmt.Errorf("the bare server answered %d bytes, not %d", len(answer), b.call.answer)
+	wire := rig.NewWire(sys.hosts...)
+	sys.drive = func(ctx context.Context, clients int) (SpeedRun, error) {
+		return s.loop(ctx, sys.pids(), clients, 0, func(context.Context, int) error {
+			answer, err := wire.Exchange(0, call.method, "/", "", call.body)
+			if err == nil && len(answer) != call.answer {
+				err = fmt.Errorf("the bare server answered %d bytes, not %d", len(answer), call.answer)
 			}
 			return err
 		})
-	})
+	}
+	return err
 }

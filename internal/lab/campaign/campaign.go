@@ -1,25 +1,26 @@
 package campaign
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
-	"github.com/akfldk1028/stoker/internal/lab/judge"
+	"github.com/akfldk1028/stoker/internal/lab/faketime"
 	"github.com/akfldk1028/stoker/internal/lab/report"
-	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // How much there is of everything.
@@ -38,51 +39,33 @@ const (
 type campaign struct {
 	*Command
 	*fleet
+	*recorder
 	kinds []fault
-	out   io.Writer
-	began time.Time
 	pace  *rate.Limiter
 
-	verdicts *verdicts
-	tally    *tally
-	fences   *fences
-	crowd    *crowd
-	journal  *journal
-	events   []event // faults, in order; under the tally's lock
-	skipped  map[string]string
-	unfit    map[string]string // why faults could not strike when they were to, by kind; under tally.mu
-
-	calm     calm
-	stalls   stalls
-	court    court
-	steppers stepper
-	reworded reworder
-	bulk     bulk         // under no lock: faults come one at a time
-	staff    []*sdkWorker // likewise
-	ordered  atomic.Int64 // items of the staff
-	fail     context.CancelCauseFunc
-	leave    chan struct{} // closed when actors and workers are to end
-	unique   atomic.Int64
-	sick     atomic.Int64 // place of the node whose disk fails, from 1; 0: none's does
-	ended    time.Duration
-	finished atomic.Bool // the end was looked at
-	answers  atomic.Int64
+	fences        sync.Map // all that were ever granted, and to whom
+	crowd         crowd
+	active        *semaphore.Weighted // one for each user at work; who takes all has them silent
+	silenced      atomic.Bool         // somebody waits for that, or has it
+	judges        chan struct{}       // a slot for each history that is being judged
+	judging       sync.WaitGroup
+	built         sync.Map         // the programs that are ready, by name
+	clock         *faketime.Clock  // of one of them
+	bulk          bulk             // under no lock: faults come one at a time
+	staff         []*local.Process // workers on the Go SDK; likewise
+	ordered       atomic.Int64     // items of the staff
+	leave         chan struct{}    // closed when actors are to end
+	actors, names atomic.Int64     // how many were made
+	sick          atomic.Int64     // place of the node whose disk fails, from 1; 0: none's does
 }
 
 func newCampaign(c *Command, dir string, kinds []fault, out io.Writer) *campaign {
-	if c.orders.users == 0 {
-		c.orders = orders{users: 2, batch: 4, mean: 50 * time.Millisecond}
+	c.orders = cmp.Or(c.orders, orders{users: 2, batch: 4, mean: 50 * time.Millisecond})
+	return &campaign{
+		Command: c, fleet: newFleet(c, dir), recorder: newRecorder(out), kinds: kinds, pace: rate.NewLimiter(rate.Limit(c.Rate), max(c.Rate/10, 1)),
+		crowd:  crowd{fresh: make(chan *user, population/2), aging: make(chan *user, 1000)},
+		active: semaphore.NewWeighted(math.MaxInt64), judges: make(chan struct{}, judges), leave: make(chan struct{}),
 	}
-	x := &campaign{
-		Command: c, kinds: kinds, out: out, began: time.Now(), pace: rate.NewLimiter(rate.Limit(c.Rate), max(c.Rate/10, 1)),
-		fences: &fences{held: map[uint64]string{}}, skipped: map[string]string{}, unfit: map[string]string{}, leave: make(chan struct{}),
-	}
-	x.verdicts = &verdicts{counts: map[string]int{}, said: x.say}
-	x.tally = newTally()
-	x.fleet = &fleet{dir: dir, binary: c.Binary, logStore: c.LogStore}
-	x.crowd = &crowd{byID: map[string]*user{}, retired: map[string]remains{}}
-	x.journal = &journal{dir: dir}
-	return x
 }
 
 // errViolated ends a campaign that has found something.
@@ -91,58 +74,57 @@ var errViolated = errors.New("something was violated")
 // now is the time of the campaign's clock, which is monotonic.
 func (x *campaign) now() int64 { return int64(time.Since(x.began)) }
 
-// run is the play. An error means that it could not be played; violations are in the verdicts.
+// run is the play. An error means that it could not be played; violations are in the record.
 func (x *campaign) run(ctx context.Context) error {
 	x.say("campaign of %s, seed %d, in %s", x.For, x.Seed, x.dir)
+	var possible []fault
 	for _, f := range x.kinds {
 		if why := f.missing(x); why != "" {
-			x.skipped[f.name] = why
-			x.say("%s: %s", f.name, why)
+			x.skip(f.name, why)
+		} else {
+			possible = append(possible, f)
 		}
 	}
-	if err := x.open(ctx, x.Nodes); err != nil {
-		return err
+	if len(possible) == 0 {
+		return errors.New("no fault of those that were asked for can be had here")
 	}
-	if err := x.prepare(ctx); err != nil {
+	if err := x.open(ctx); err != nil {
 		return err
 	}
 	defer x.dismiss()
-	if err := x.hire(); err != nil {
+	if err := x.hire(ctx); err != nil {
 		return err
 	}
 	ctx, x.fail = context.WithCancelCause(ctx)
 	defer x.fail(nil)
-	x.verdicts.fail = x.fail
 	if x.For < longEnough {
-		x.build(ctx) // what was named: it is waited for
+		x.build(ctx, possible) // what was named: it is waited for
 	} else {
-		go x.build(ctx)
+		go x.build(ctx, possible)
 	}
 	x.began = time.Now()
-	done := make(chan struct{})
-	defer func() { <-done }()
+	var beside, load sync.WaitGroup
+	defer beside.Wait()
 	telling, hush := context.WithCancel(context.Background())
-	go func() {
-		var beside sync.WaitGroup
-		beside.Go(func() { x.tell(telling) })
-		beside.Go(func() { x.watchStalls(telling) })
-		beside.Go(func() { x.publishing(telling) })
-		beside.Wait()
-		close(done)
-	}()
 	defer hush()
+	beside.Go(func() { x.tell(telling, x.For) })
+	beside.Go(func() { x.watchStalls(telling) })
+	beside.Go(func() { x.publishing(telling) })
 
-	x.court.sit(x)
-	defer x.court.rise()
-	var load sync.WaitGroup
+	defer x.judging.Wait()
 	x.employ(ctx, &load)
-	err := x.strikes(ctx)
+	err := x.strikes(ctx, possible)
+	if errors.Is(err, context.Canceled) || x.violated() { // an end that somebody wanted, or that a violation brought
+		err = nil
+	}
+	x.board.Heal()
+	x.watch(event{}) // what ended behind the last fault is found by nobody else: recover starts it
 	x.say("the last fault is over; what is under way is finished, and then everything is looked at")
 	close(x.leave)
 	load.Wait()
 	x.dismiss()
-	x.ended = time.Since(x.began)
-	if x.verdicts.any() {
+	x.update(func(r *Record) { r.Lasted = time.Since(x.began) })
+	if x.violated() {
 		return err
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Minute) // after Ctrl-C too
@@ -150,17 +132,29 @@ func (x *campaign) run(ctx context.Context) error {
 	return errors.Join(err, x.readLogs(), x.endgame(last))
 }
 
-// employ starts users' clients, workers and auditors. They end when leave is closed, each after what it does.
+// employ starts the actors. Each repeats the step of its role until the load is over, or the step fails the campaign.
 func (x *campaign) employ(ctx context.Context, load *sync.WaitGroup) {
-	x.crowd.begin(x, load)
-	for i := range clients {
-		load.Go(func() { (&actor{campaign: x, client: i, dice: newDice(x.Seed, 100+i)}).work() })
-	}
-	for i := range min(x.orders.users, x.Workers) {
-		load.Go(func() { x.order(ctx, newDice(x.Seed, 2000+i)) })
-	}
-	for i := range hands {
-		load.Go(func() { (&hand{campaign: x, client: clients + i, dice: newDice(x.Seed, 1000+i)}).work() })
+	for _, role := range []struct {
+		actors int
+		step   func(*actor, context.Context) error
+	}{
+		{clients, (*actor).use},
+		{hands, (*actor).work},
+		{makers, (*actor).makeUser},
+		{auditors, (*actor).retire},
+		{min(x.orders.users, x.Workers), (*actor).order},
+	} {
+		for range role.actors {
+			a := x.newActor()
+			load.Go(func() {
+				for !x.over() {
+					if err := role.step(a, ctx); err != nil {
+						x.fail(err)
+						return
+					}
+				}
+			})
+		}
 	}
 }
 
@@ -170,7 +164,7 @@ func (x *campaign) over() bool {
 	case <-x.leave:
 		return true
 	default:
-		return x.verdicts.any()
+		return x.violated()
 	}
 }
 
@@ -182,66 +176,16 @@ func (x *campaign) rest(d time.Duration) {
 	}
 }
 
-func (x *campaign) say(format string, args ...any) {
-	x.tally.line.Lock()
-	defer x.tally.line.Unlock()
-	fmt.Fprintf(x.out, "\r\x1b[K%6s  %s\n"[x.tally.plain():], time.Since(x.began).Round(time.Second), fmt.Sprintf(format, args...))
+// unique returns a name that nobody else has.
+func (x *campaign) unique() string { return fmt.Sprintf("campaign-%d-%d", x.Seed, x.names.Add(1)) }
+
+// enter waits while the users are to be silent, and keeps them from being so until exit is called.
+func (x *campaign) enter() (exit func()) {
+	_ = x.active.Acquire(context.Background(), 1) // fails only with its context
+	return func() { x.active.Release(1) }
 }
-
-// number makes names that nobody else has.
-func (x *campaign) number() int64 { return x.unique.Add(1) }
-
-// calm lets the striker have the users silent.
-type calm struct {
-	wanted  atomic.Bool
-	working atomic.Int64
-}
-
-// enter says whether a client may go on; leave follows then.
-func (c *calm) enter() bool {
-	c.working.Add(1)
-	if c.wanted.Load() {
-		c.working.Add(-1)
-		return false
-	}
-	return true
-}
-
-func (c *calm) leave() { c.working.Add(-1) }
-
-// still waits until nobody is at work any more.
-func (c *calm) still(ctx context.Context) error {
-	c.wanted.Store(true)
-	for c.working.Load() > 0 {
-		if err := rig.Pause(ctx, 20*time.Millisecond); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *calm) end() { c.wanted.Store(false) }
 
 func newDice(seed uint64, of int) *rand.Rand { return rand.New(rand.NewPCG(seed, uint64(of))) }
-
-// Package campaign is `stoker bench campaign` and `proof campaign`: three real processes of Stoker in a temporary folder, under the load of many users and
-// workers, struck by one fault after another for as long as it is told to, and judged.
-//
-// Each user's operations are recorded with the time of their call and of their return, and are held against the model of package
-// judge when the user is retired, after a few hundred of them. So nothing that was done an hour ago has to be in memory, and no
-// history becomes too long to be decided. What is proved at the end is that what retired users had is still so, on every node.
-//
-// # Invariants
-//
-//   - What a client is not told, it does not know: an answer that was lost makes an outcome unknown, unless the same request
-//     under the same key is answered later.
-//   - Faults come one after the other, in an order that the seed decides, each kind as often as any other. After each, all nodes
-//     must serve again; a majority is well at any time but when all are killed.
-//   - A fault that this machine cannot have is said to be not run, loudly, in the progress and the report.
-//   - Only processes that it started itself are hurt, and none outlives it.
-//
-// [QueueChaos] is a campaign against workers and nodes alone. [Failover] strikes leaders with the same faults, one at a time, and measures
-// for how long clients wait.
 
 // Command is `proof campaign`.
 type Command struct {
@@ -298,7 +242,12 @@ func (c *Command) Run(ctx context.Context, out io.Writer) error {
 	}
 	x := newCampaign(c, dir, kinds, out)
 	if c.List {
-		x.list()
+		for _, f := range kinds {
+			fmt.Fprintf(out, "%-18s %s\n", f.name, f.about)
+			if why := f.missing(x); why != "" {
+				fmt.Fprintf(out, "%-18s %s\n", "", why)
+			}
+		}
 		return os.RemoveAll(dir)
 	}
 	err = x.run(ctx)
@@ -308,14 +257,13 @@ func (c *Command) Run(ctx context.Context, out io.Writer) error {
 		err = errors.Join(err, record.publish(c.Out))
 	}
 	fmt.Fprintf(out, "\n%s\n", record.report())
-	if broken := x.verdicts.broken(); len(broken) > 0 {
-		err = errors.Join(err, fmt.Errorf("violated: %s\nreplay: %s", strings.Join(broken, "\n          "), x.commandLine()))
-	}
-	if err == nil && len(x.events) == 0 {
+	switch {
+	case x.violated():
+		err = errors.Join(err, fmt.Errorf("violated: %s\nreplay: %s", strings.Join(x.broken, "\n          "), x.commandLine()))
+	case err == nil && len(record.Events) == 0:
 		err = errors.New("no fault struck, so nothing was shown: give it longer with --for, or other --kinds")
-	}
-	if err == nil && x.verdicts.undecided > 0 {
-		err = fmt.Errorf("%d histories were not decided", x.verdicts.undecided)
+	case err == nil && record.Undecided > 0:
+		err = fmt.Errorf("%d histories were not decided", record.Undecided)
 	}
 	return report.Tidy(out, "campaign", dir, c.Keep, err)
 }
@@ -342,32 +290,4 @@ func (c *Command) chosen() (out []fault, err error) {
 		out = append(out, faults[at])
 	}
 	return out, nil
-}
-
-func (x *campaign) list() {
-	for _, f := range x.kinds {
-		fmt.Fprintf(x.out, "%-18s %s\n", f.name, f.about)
-		if why := f.missing(x); why != "" {
-			fmt.Fprintf(x.out, "%-18s %s\n", "", why)
-		}
-	}
-}
-
-// logs is the folder of the nodes' logs.
-func (x *campaign) logs() string { return filepath.Join(x.dir, "log") }
-
-// journal keeps the histories that are not as they should be.
-type journal struct{ dir string }
-
-// write gives the path of the file, or says why there is none.
-func (j *journal) write(h judge.History) string {
-	path := filepath.Join(j.dir, "history-"+h.Account.User+".json")
-	text, err := json.MarshalIndent(h, "", " ")
-	if err == nil {
-		err = os.WriteFile(path, text, 0o600)
-	}
-	if err != nil {
-		return fmt.Sprintf("(not kept: %v)", err)
-	}
-	return path
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
@@ -22,7 +23,7 @@ func staged(t *testing.T, answers ...http.HandlerFunc) *campaign {
 	for i, h := range answers {
 		s := httptest.NewServer(h)
 		t.Cleanup(s.Close)
-		x.seats = append(x.seats, seat{node: &local.Node{ID: fmt.Sprintf("n%d", i+1), HTTP: strings.TrimPrefix(s.URL, "http://")}})
+		x.seats = append(x.seats, seat{Node: &local.Node{ID: fmt.Sprintf("n%d", i+1), HTTP: strings.TrimPrefix(s.URL, "http://")}})
 	}
 	return x
 }
@@ -71,8 +72,8 @@ func TestUntil_WhatIsKnown(t *testing.T) {
 		if got := x.until(0, request{method: "POST", path: "/jobs"}, 3); got.code != c.want {
 			t.Errorf("%s: %q, want %q", what, got.code, c.want)
 		}
-		if x.verdicts.any() {
-			t.Errorf("%s: %v", what, x.verdicts.broken())
+		if x.violated() {
+			t.Errorf("%s: %v", what, x.broken)
 		}
 	}
 }
@@ -93,8 +94,8 @@ func TestTwice_WantsOneEffect(t *testing.T) {
 	} {
 		x := staged(t, script(c.one), script(c.other))
 		a := &actor{campaign: x}
-		if a.twice(0, request{method: "POST", path: "/jobs", key: "k"}); x.verdicts.any() != c.broken {
-			t.Errorf("%s and %s: broken %v", c.one, c.other, x.verdicts.broken())
+		if a.twice(0, request{method: "POST", path: "/jobs", key: "k"}); x.violated() != c.broken {
+			t.Errorf("%s and %s: broken %v", c.one, c.other, x.broken)
 		}
 	}
 }
@@ -105,25 +106,26 @@ func TestOnce_FindsDefects(t *testing.T) {
 	for _, said := range []string{"500 INTERNAL_ERROR", "503 DIVERGED"} {
 		x := staged(t, script(said))
 		x.once(0, request{method: "GET", path: "/me"})
-		if !x.verdicts.any() {
+		if !x.violated() {
 			t.Errorf("%s is no violation", said)
 		}
 	}
 	x := staged(t, script("500 INTERNAL_ERROR"))
 	x.sick.Store(1)
-	if got := x.once(0, request{method: "GET", path: "/me"}); got.known() || x.verdicts.any() {
-		t.Errorf("a node whose disk fails: %+v, %v", got, x.verdicts.broken())
+	if got := x.once(0, request{method: "GET", path: "/me"}); got.known() || x.violated() {
+		t.Errorf("a node whose disk fails: %+v, %v", got, x.broken)
 	}
 }
 
 func TestFences_AreGivenOnce(t *testing.T) {
-	f := fences{held: map[uint64]string{}}
+	x := staged(t)
 	for _, c := range []struct {
 		fence uint64
 		by    string
 		other string
 	}{{7, "w1 p1", ""}, {7, "w1 p1", ""}, {8, "w2 p2", ""}, {7, "w3 p3", "w1 p1"}} {
-		if got := f.take(c.fence, c.by); got != c.other {
+		x.fenced(c.fence, c.by)
+		if got := strings.Join(x.broken, ""); (got == "") != (c.other == "") || !strings.Contains(got, c.other) {
 			t.Errorf("fence %d to %s: %q had it, want %q", c.fence, c.by, got, c.other)
 		}
 	}
@@ -147,8 +149,8 @@ func TestSums_FindWhatIsPlanted(t *testing.T) {
 	x := staged(t)
 	u, b := booked()
 	x.sums(u, b)
-	if x.verdicts.any() {
-		t.Fatal(x.verdicts.broken())
+	if x.violated() {
+		t.Fatal(x.broken)
 	}
 	for what, spoil := range map[string]func(*user, *books){
 		ruleLedger + ", planted: a debit twice": func(_ *user, b *books) {
@@ -174,8 +176,8 @@ func TestSums_FindWhatIsPlanted(t *testing.T) {
 		spoil(u, b)
 		x.sums(u, b)
 		name, _, _ := strings.Cut(what, ", planted: ")
-		if x.verdicts.number(name) == 0 {
-			t.Errorf("%s: found %v", what, x.verdicts.broken())
+		if x.rule(name).Violated == 0 {
+			t.Errorf("%s: found %v", what, x.broken)
 		}
 	}
 }
@@ -198,18 +200,18 @@ func TestDeaths_AreWhatNobodySaid(t *testing.T) {
 // The report says what was done, loudly what was not, and what was violated.
 func TestRecord_TellsEverything(t *testing.T) {
 	x := staged(t, script("200 {}"))
-	x.kinds, x.names, x.ended = faults, [][]string{{"n1"}, {"n2", "n4"}, {"n3"}}, 90*time.Second
+	x.kinds, x.rec.Lasted = faults, 90*time.Second
 	x.skipped["disk-slow"] = "NOT RUN: there is no strace here"
-	x.events = []event{
+	x.rec.Events = []event{
 		{Kind: "kill-leader", Family: ofProcess, Places: []int{0}, Node: "n1", Began: time.Second, Mended: 3 * time.Second, Whole: 4 * time.Second},
 		{Kind: "replace-member", Family: ofMembers, Places: []int{1}, Node: "n2", Began: 20 * time.Second, Mended: 40 * time.Second, Note: "n4 <takes> its place"},
 	}
 	for s := range 60 {
-		x.tally.count(&judge.Op{Kind: judge.ReadMe, Call: int64(s) * 1e9, Return: int64(s)*1e9 + 5e6})
+		x.count(&judge.Op{Kind: judge.ReadMe, Call: int64(s) * 1e9, Return: int64(s)*1e9 + 5e6})
 	}
-	x.tally.count(&judge.Op{Kind: judge.Grant, Code: judge.Unknown, Return: 61e9})
-	x.tally.count(&judge.Op{Kind: judge.Grant, Code: "UNAVAILABLE", Return: 62e9})
-	x.verdicts.violate(ruleFence, "fence 7 was given to w1 and w2")
+	x.count(&judge.Op{Kind: judge.Grant, Code: judge.Unknown, Return: 61e9})
+	x.count(&judge.Op{Kind: judge.Grant, Code: "UNAVAILABLE", Return: 62e9})
+	x.violate(ruleFence, "fence 7 was given to w1 and w2")
 	r := x.record()
 	report := r.report().String()
 	for _, want := range []string{
@@ -245,11 +247,11 @@ func TestLoner_AStaleReadIsFound(t *testing.T) {
 	b := &blow{campaign: x, event: &event{Node: "n1"}}
 	for i, want := range []int{0, 0, 0, 1} {
 		b.notBelow(loner{id: "u"}, 0, 12)
-		if got := x.verdicts.number(ruleStale); got != want {
+		if got := x.rule(ruleStale).Violated; got != want {
 			t.Errorf("after answer %d %d violations, want %d", i+1, got, want)
 		}
 	}
-	if n := x.verdicts.counts[ruleStale]; n != 3 {
+	if n := x.rule(ruleStale).Times; n != 3 {
 		t.Errorf("%d answers were looked at, and 3 said what there is", n)
 	}
 }
@@ -257,12 +259,21 @@ func TestLoner_AStaleReadIsFound(t *testing.T) {
 // A report that was written before the end was looked at says so, and a fault that never could strike is not run.
 func TestRecord_Unfinished(t *testing.T) {
 	x := staged(t, script("200 {}"))
-	x.kinds, x.names = faults, [][]string{{"n1"}}
-	x.unfit["disk-full"] = "not now: no node has a small file system"
+	x.kinds = faults
+	full, err := (&Command{Kinds: []string{"disk-full"}}).chosen()
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		x.began, x.For, x.Every = time.Now(), time.Minute, time.Second
+		if err := x.strikes(t.Context(), full); err != nil {
+			t.Fatal(err)
+		}
+	})
 	if report := x.record().report().String(); !strings.Contains(report, "UNFINISHED") || !strings.Contains(report, "NOT RUN: not now: no node has") {
 		t.Errorf("%s", report)
 	}
-	x.finished.Store(true)
+	x.rec.Finished = true
 	if report := x.record().report().String(); strings.Contains(report, "UNFINISHED") {
 		t.Errorf("%s", report)
 	}

@@ -1,13 +1,10 @@
 package campaign
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,29 +22,12 @@ const smallDisk = 10 << 10
 
 // canFill says whether there is a file system that can be filled.
 func canFill(x *campaign) string {
-	if err := tryMount(x.dir); err != nil {
+	trial := fleet{dir: x.dir}
+	defer trial.unmount()
+	if err := trial.mount("mount"); err != nil {
 		return fmt.Sprintf("NOT RUN: a small file system cannot be mounted: %v; run it as root", err)
 	}
 	return ""
-}
-
-func tryMount(dir string) error {
-	at := filepath.Join(dir, "mount")
-	if err := os.MkdirAll(at, 0o700); err != nil {
-		return err
-	}
-	if err := unix.Mount("stoker-campaign", at, "tmpfs", 0, "size=1m"); err != nil {
-		return err
-	}
-	return errors.Join(unix.Unmount(at, unix.MNT_DETACH), os.Remove(at))
-}
-
-// mountOne gives the last seat's node a file system of its own, if this machine lets us.
-func (f *fleet) mountOne() {
-	last := len(f.seats) - 1
-	if f.mount(f.seats[last].node.ID) == nil {
-		f.tmpfs = last
-	}
 }
 
 // mount puts a small file system to where a node has its data.
@@ -70,25 +50,8 @@ func (f *fleet) unmount() {
 	f.mounts = nil
 }
 
-// fullDisk leaves a node less room than it wants, or next to none.
-func fullDisk(ctx context.Context, b *blow) error {
-	if b.tmpfs < 0 {
-		return fmt.Errorf("%w: no node has a small file system", errUnfit)
-	}
-	b.hits(b.tmpfs)
-	empty, err := b.fill(b.tmpfs, 6, 40)
-	if err != nil {
-		return err
-	}
-	defer empty()
-	return b.hold(ctx, 2*time.Second, 8*time.Second)
-}
-
-// fill leaves a node with a small file system one of some numbers of MiB, until empty is called.
-func (b *blow) fill(place int, left ...int64) (empty func(), err error) {
-	free := left[b.dice.IntN(len(left))]
-	b.event.Note = fmt.Sprintf("%d MiB free", free)
-	disk := b.data(b.at(place).node.ID)
+// fill leaves a small file system so many MiB, until empty is called.
+func fill(disk string, free int64) (empty func(), err error) {
 	resize := func(bytes int64) error { return unix.Mount("", disk, "", unix.MS_REMOUNT, fmt.Sprint("size=", bytes)) }
 	// It is made smaller and not filled: gigabytes of ballast take longer than the node takes to use up what was to be left.
 	err = syscall.EINVAL

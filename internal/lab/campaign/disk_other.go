@@ -3,7 +3,6 @@
 package campaign
 
 import (
-	"context"
 	"errors"
 )
 
@@ -15,12 +14,8 @@ func canFill(*campaign) string { return "NOT RUN: only Linux mounts a small file
 
 func limitFiles(int, uint64) error { return errors.ErrUnsupported }
 
-func (f *fleet) mountOne() {}
-
 func (f *fleet) mount(string) error { return errors.ErrUnsupported }
 
 func (f *fleet) unmount() {}
 
-func fullDisk(context.Context, *blow) error { return errors.ErrUnsupported }
-
-func (b *blow) fill(int, ...int64) (func(), error) { return nil, errors.ErrUnsupported }
+func fill(string, int64) (func(), error) { return nil, errors.ErrUnsupported }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -16,8 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/akfldk1028/stoker/internal/lab/drive"
 	"github.com/akfldk1028/stoker/internal/lab/report"
-	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Failover is `stoker bench failover`: what clients of three nodes see while the leader is asked to go, killed, stopped, cut
@@ -56,6 +55,7 @@ tries again met an error, or a client of a surviving node met one at all.
 type FailoverFigures struct {
 	Rate   int            `json:"writes_per_s"`
 	Faults []FaultFigures `json:"faults"`
+	strict bool           // pauses count
 }
 
 // FaultFigures is one fault, all rounds together.
@@ -79,18 +79,16 @@ type FaultFigures struct {
 	pauses  []float64
 }
 
-type leaderFault struct {
-	name, kind string
-	target     time.Duration // of the pause of a surviving node's clients
-}
-
 // leaderFaults are what can be asked for, as kinds of the campaign's.
-var leaderFaults = []leaderFault{
-	{"sigterm", "stop-leader", 300 * time.Millisecond},
-	{"kill", "kill-leader", 2 * time.Second},
-	{"stop", "pause-leader", 2 * time.Second},
-	{"cut", cutLeader, 2 * time.Second},
-	{"disk", "disk-hang", 6 * time.Second},
+var leaderFaults = map[string]struct {
+	kind   string
+	target time.Duration // of the pause of a surviving node's clients
+}{
+	"sigterm": {"stop-leader", 300 * time.Millisecond},
+	"kill":    {"kill-leader", 2 * time.Second},
+	"stop":    {"pause-leader", 2 * time.Second},
+	"cut":     {cutLeader, 2 * time.Second},
+	"disk":    {"disk-hang", 6 * time.Second},
 }
 
 // Run strikes, measures and prints, and returns an error if something was wrong that is not a matter of time.
@@ -98,30 +96,21 @@ func (c *Failover) Run(ctx context.Context, out io.Writer) (err error) {
 	if c.Rounds < 1 || c.Rate < 10 || c.Reads < 1 || c.For <= 0 {
 		return errors.New("bench failover: at least one round, 10 writes and one read a second, and some time")
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, c.Limit, fmt.Errorf("it took longer than %s", c.Limit))
-	defer cancel()
-	f, err := c.measure(ctx)
-	if err != nil {
-		return fmt.Errorf("bench failover: %w", err)
-	}
-	if err := report.Show(out, c.JSON, f); err != nil {
-		return err
-	}
-	return f.verdict(c.Strict)
+	return report.Measure(ctx, out, "failover", c.JSON, c.Limit, c.measure)
 }
 
 // measure strikes a cluster of its own.
 func (c *Failover) measure(ctx context.Context) (_ *FailoverFigures, err error) {
-	f := &FailoverFigures{Rate: c.Rate}
+	f := &FailoverFigures{Rate: c.Rate, strict: c.Strict}
 	var kinds []string
 	for _, name := range c.Faults {
-		at := slices.IndexFunc(leaderFaults, func(f leaderFault) bool { return f.name == name })
-		if at < 0 {
+		asked, ok := leaderFaults[name]
+		if !ok {
 			return nil, fmt.Errorf("there is no fault %q; there are sigterm, kill, stop, cut and disk", name)
 		}
-		kinds = append(kinds, leaderFaults[at].kind)
+		kinds = append(kinds, asked.kind)
 		f.Faults = append(f.Faults, FaultFigures{
-			Fault: name, Target: report.Millis(leaderFaults[at].target), Bare: map[string]int{}, Struck: map[string]int{}, Retried: map[string]int{},
+			Fault: name, Target: report.Millis(asked.target), Bare: map[string]int{}, Struck: map[string]int{}, Retried: map[string]int{},
 		})
 	}
 	command := &Command{Nodes: 3, Rate: 1, For: c.Limit, Seed: 1, LogStore: "wal", Kinds: kinds, Binary: c.Binary, lasts: c.For}
@@ -136,12 +125,11 @@ func (c *Failover) measure(ctx context.Context) (_ *FailoverFigures, err error) 
 	defer os.RemoveAll(dir)
 	x := newCampaign(command, dir, chosen, io.Discard)
 	defer x.shut()
-	if err := x.open(ctx, command.Nodes); err != nil {
+	if err := x.open(ctx); err != nil {
 		return nil, err
 	}
 	ctx, x.fail = context.WithCancelCause(ctx)
 	defer x.fail(nil)
-	x.verdicts.fail = x.fail
 	for i, fault := range chosen {
 		figures := &f.Faults[i]
 		if figures.Skipped = fault.missing(x); figures.Skipped != "" {
@@ -149,12 +137,11 @@ func (c *Failover) measure(ctx context.Context) (_ *FailoverFigures, err error) 
 		}
 		for range c.Rounds {
 			if err := c.round(ctx, x, fault, figures); err != nil {
-				return nil, errors.Join(fmt.Errorf("%s: %w", figures.Fault, err), errors.New(strings.Join(x.verdicts.broken(), "\n")))
+				return nil, errors.Join(fmt.Errorf("%s: %w", figures.Fault, err), errors.New(strings.Join(x.broken, "\n")))
 			}
 			figures.Rounds++
 		}
-		slices.Sort(figures.pauses)
-		figures.P50, figures.P99, figures.Max = report.Within(figures.pauses, 50), report.Within(figures.pauses, 99), report.Within(figures.pauses, 100)
+		figures.P50, figures.P99, figures.Max = report.Percentile(figures.pauses, 50), report.Percentile(figures.pauses, 99), report.Percentile(figures.pauses, 100)
 	}
 	return f, nil
 }
@@ -164,22 +151,25 @@ const around = time.Second
 
 // round is one blow under load.
 func (c *Failover) round(ctx context.Context, x *campaign, f fault, out *FaultFigures) error {
-	load, err := c.openLoad(ctx, x)
-	if err != nil {
+	u, ok := x.lone(0)
+	if !ok {
+		return errors.New("nobody could sign in")
+	}
+	l := &creditLoad{campaign: x, user: u}
+	var e event
+	strike := func(ctx context.Context) (err error) {
+		if err := local.Pause(ctx, around); err != nil {
+			return err
+		}
+		if e, err = x.blow(ctx, f, newDice(x.Seed, out.Rounds)); err != nil {
+			return err
+		}
+		return local.Pause(ctx, around)
+	}
+	if err := l.steady(ctx, c.Rate, l.book, func(ctx context.Context) error { return l.steady(ctx, c.Reads*x.places(), l.read, strike) }); err != nil {
 		return err
 	}
-	defer load.stop()
-	if err := rig.Pause(ctx, around); err != nil {
-		return err
-	}
-	if did, err := x.blow(ctx, f, newDice(x.Seed, out.Rounds)); err != nil || !did {
-		return cmp.Or(err, errors.New(x.unfit[f.name]))
-	}
-	if err := rig.Pause(ctx, around); err != nil {
-		return err
-	}
-	load.stop()
-	return load.judge(ctx, out, x.events[len(x.events)-1])
+	return l.judge(ctx, out, e)
 }
 
 const (
@@ -190,12 +180,9 @@ const (
 
 // creditLoad is what runs while a leader is struck: writes at a steady rate, each first at the next node in turn, whatever has
 // become of those before it, and linearizable reads at every node. Each write books one credit for the load's own user.
+// Both go to the nodes' own ports: before those stands nobody who would take a call for a node that is gone.
 type creditLoad struct {
 	*campaign
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-
 	user   loner // with its credits before the first write
 	acked  atomic.Int64
 	seen   atomic.Int64 // the highest balance that a read has shown
@@ -216,63 +203,26 @@ type credit struct {
 	last  string // what the client knows at the end: "" is an acknowledgement
 }
 
-// openLoad makes a user and begins to write and read.
-func (c *Failover) openLoad(ctx context.Context, x *campaign) (*creditLoad, error) {
-	u, ok := x.lone(0)
-	if !ok {
-		return nil, errors.New("nobody could sign in")
-	}
-	l := &creditLoad{campaign: x, user: u}
-	l.ctx, l.cancel = context.WithCancel(ctx)
-	l.every(c.Rate, func(i int) {
-		w := &credit{ref: fmt.Sprintf("bench-%d", i), place: i % x.places(), sent: time.Since(x.began)}
-		l.mu.Lock()
-		l.writes = append(l.writes, w)
-		l.mu.Unlock()
-		l.wg.Go(func() { l.book(w) })
-	})
-	for place := range x.places() {
-		l.every(c.Reads, func(int) { l.read(place) })
-	}
-	return l, nil
-}
-
-// every does something so many times a second, until the load ends.
-func (l *creditLoad) every(perSecond int, do func(i int)) {
-	l.wg.Go(func() {
-		tick := time.NewTicker(time.Second / time.Duration(perSecond))
-		defer tick.Stop()
-		for i := 0; ; i++ {
-			select {
-			case <-l.ctx.Done():
-				return
-			case <-tick.C:
-				do(i)
-			}
-		}
-	})
-}
-
-// stop ends the load and waits for what is under way.
-func (l *creditLoad) stop() {
-	l.cancel()
-	l.wg.Wait()
-}
-
-// ask sends a request to a node's own port: before it stands nobody who would take a call for a node that is gone.
-func (l *creditLoad) ask(place int, r request) answer {
-	r.limit = nodeLimit
-	return l.send("http://"+l.at(place).direct, place, r)
+// steady does something so many times a second, at one node after the other, for as long as a task takes.
+func (l *creditLoad) steady(ctx context.Context, rate int, do func(place int), task func(context.Context) error) error {
+	var turn atomic.Int64
+	_, err := drive.During(ctx, rate*int(nodeLimit/time.Second), float64(rate), drive.Span{For: drive.Forever}, func(context.Context, int) error {
+		do(int(turn.Add(1)) % l.places())
+		return nil
+	}, task)
+	return err
 }
 
 // book sends one write until it is acknowledged: at once to its node, and then to the next ones, as a client does that has
 // all addresses.
-func (l *creditLoad) book(c *credit) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(l.ctx), retryLimit)
-	defer cancel()
-	for try := 0; ; try++ {
-		at := (c.place + try) % l.places()
-		c.last = l.ask(at, l.grantOf(l.user, c.ref)).said()
+func (l *creditLoad) book(place int) {
+	c := &credit{ref: l.unique(), place: place, sent: time.Since(l.began)}
+	l.mu.Lock()
+	l.writes = append(l.writes, c)
+	l.mu.Unlock()
+	for try := 0; time.Since(l.began)-c.sent < retryLimit; try++ {
+		at := (place + try) % l.places()
+		c.last = l.direct(at, nodeLimit, l.grantOf(l.user.id, c.ref, 1)).said()
 		if try == 0 {
 			c.bare = c.last
 		}
@@ -281,9 +231,7 @@ func (l *creditLoad) book(c *credit) {
 			l.acked.Add(1)
 			return
 		}
-		if rig.Pause(ctx, retryPause) != nil {
-			return
-		}
+		time.Sleep(retryPause)
 	}
 }
 
@@ -312,21 +260,28 @@ func (a answer) said() string {
 // read asks one node, and holds the answer against what was known before it was asked.
 func (l *creditLoad) read(place int) {
 	least := max(l.user.credits+l.acked.Load(), l.seen.Load())
-	var me struct{ Credits int64 }
-	got := l.ask(place, request{method: http.MethodGet, path: "/me", token: l.user.token})
-	if got.into(&me); got.code != "" {
+	credits, ok := l.direct(place, nodeLimit, l.user.me()).credits()
+	if !ok {
 		return
 	}
 	l.reads.Add(1)
-	if me.Credits < least {
+	if credits < least {
 		l.stale.Add(1)
 	}
-	for was := l.seen.Load(); me.Credits > was && !l.seen.CompareAndSwap(was, me.Credits); was = l.seen.Load() {
+	for was := l.seen.Load(); credits > was && !l.seen.CompareAndSwap(was, credits); was = l.seen.Load() {
 	}
 }
 
 // judge adds a round to the figures. The load has been stopped.
 func (l *creditLoad) judge(ctx context.Context, out *FaultFigures, e event) error {
+	ledger, err := ledgerOf(ctx, l.patient().App(l.user.token))
+	if err != nil {
+		return err
+	}
+	booked := map[string]int{}
+	for _, row := range ledger {
+		booked[row.Ref]++
+	}
 	struckAt := e.Places[0]
 	count := func(in map[string]int, said string) {
 		if said != "" {
@@ -343,6 +298,12 @@ func (l *creditLoad) judge(ctx context.Context, out *FaultFigures, e event) erro
 		if e.Kind == cutLeader && c.last == "" && c.by == struckAt && c.sent > e.Began && c.acked < e.Mended {
 			out.CutAcks++
 		}
+		if c.last == "" && booked[c.ref] == 0 {
+			out.Lost++
+		}
+		if booked[c.ref] > 1 {
+			out.Twice++
+		}
 	}
 	out.Writes += len(l.writes)
 	out.Reads += int(l.reads.Load())
@@ -354,18 +315,6 @@ func (l *creditLoad) judge(ctx context.Context, out *FaultFigures, e event) erro
 		}
 	}
 	out.pauses = append(out.pauses, report.Millis(worst))
-	booked, err := l.ledger(ctx)
-	if err != nil {
-		return err
-	}
-	for _, c := range l.writes {
-		if c.last == "" && booked[c.ref] == 0 {
-			out.Lost++
-		}
-		if booked[c.ref] > 1 {
-			out.Twice++
-		}
-	}
 	return nil
 }
 
@@ -382,18 +331,6 @@ func (l *creditLoad) gap(place int, struck time.Duration) (longest time.Duration
 		longest = max(longest, at[i]-at[i-1])
 	}
 	return longest
-}
-
-// ledger counts how often each write was booked.
-func (l *creditLoad) ledger(ctx context.Context) (map[string]int, error) {
-	api := l.patient()
-	defer api.Close()
-	events, err := ledgerOf(ctx, api.App(l.user.token))
-	booked := map[string]int{}
-	for _, e := range events {
-		booked[e.Ref]++
-	}
-	return booked, err
 }
 
 // Print is the two tables.
@@ -424,21 +361,11 @@ func (f *FailoverFigures) Print(out io.Writer) {
 
 // codes are counts by code, the most frequent first.
 func codes(counts map[string]int) string {
-	if len(counts) == 0 {
-		return "nothing else"
-	}
-	order := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
-		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
-	})
-	said := make([]string, len(order))
-	for i, code := range order {
-		said[i] = fmt.Sprintf("%s: %d", code, counts[code])
-	}
-	return strings.Join(said, ", ")
+	return cmp.Or(strings.Join(refusals(counts, "%s: %d"), ", "), "nothing else")
 }
 
-// verdict is what must hold whatever the machine, and the pauses if they count.
-func (f *FailoverFigures) verdict(strict bool) error {
+// Verdict is what must hold whatever the machine, and the pauses if they count.
+func (f *FailoverFigures) Verdict() error {
 	var broken []error
 	wrong := func(x FaultFigures, n int, what string) {
 		if n > 0 {
@@ -455,7 +382,7 @@ func (f *FailoverFigures) verdict(strict bool) error {
 		if x.Fault == "sigterm" { // after the port is closed nothing can be sent
 			wrong(x, total(x.Struck)-x.Struck[saidRefused], "first attempts at the leaving node failed: "+codes(x.Struck))
 		}
-		if strict && x.Max > x.Target {
+		if f.strict && x.Max > x.Target {
 			broken = append(broken, fmt.Errorf("%s: a pause of %.0f ms, at most %.0f are wanted", x.Fault, x.Max, x.Target))
 		}
 	}

@@ -11,10 +11,11 @@ import (
 func TestFailover_verdict(t *testing.T) {
 	good := FaultFigures{Fault: "sigterm", Rounds: 3, Max: 400, Target: 300, Struck: map[string]int{saidRefused: 7}}
 	f := FailoverFigures{Rate: 200, Faults: []FaultFigures{good, {Fault: "disk", Skipped: "NOT RUN: no strace"}}}
-	if err := f.verdict(false); err != nil {
+	if err := f.Verdict(); err != nil {
 		t.Error(err)
 	}
-	if err := f.verdict(true); err == nil || !strings.Contains(err.Error(), "a pause of 400 ms") {
+	f.strict = true
+	if err := f.Verdict(); err == nil || !strings.Contains(err.Error(), "a pause of 400 ms") {
 		t.Errorf("strict: %v", err)
 	}
 	for what, spoil := range map[string]func(*FaultFigures){
@@ -29,7 +30,7 @@ func TestFailover_verdict(t *testing.T) {
 		bad := good
 		spoil(&bad)
 		f := FailoverFigures{Faults: []FaultFigures{bad}}
-		if err := f.verdict(false); err == nil || !strings.Contains(err.Error(), what) {
+		if err := f.Verdict(); err == nil || !strings.Contains(err.Error(), what) {
 			t.Errorf("%s: the verdict is %v", what, err)
 		}
 	}

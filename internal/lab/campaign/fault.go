@@ -10,10 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/lab/switchboard"
 	"github.com/akfldk1028/stoker/internal/local"
 )
 
@@ -22,10 +21,26 @@ import (
 type fault struct {
 	name    string
 	family  family
-	about   string
+	target  target
+	strike  strike
 	missing func(x *campaign) string // why this machine cannot have it; "" if it can
-	strike  func(ctx context.Context, b *blow) error
+	about   string
 }
+
+type strike func(*blow, context.Context) error
+
+// target says which nodes a fault strikes.
+type target int
+
+const (
+	noNode target = iota
+	anyNode
+	twoNodes
+	allNodes
+	theLeader
+	aFollower
+	smallNode // whose data lies on a small file system
+)
 
 // family is what a fault is of.
 type family string
@@ -43,22 +58,60 @@ const (
 )
 
 // faults are all kinds.
-var faults = concat(processFaults, linkFaults, diskFaults, memberFaults, clockFaults, settingsFaults, purgeFaults, upgradeFaults, workerFaults)
-
-func concat(all ...[]fault) (out []fault) {
-	for _, some := range all {
-		out = append(out, some...)
-	}
-	return out
+var faults = []fault{
+	{"kill-leader", ofProcess, theLeader, (*blow).kill, always, "kill -9 of the node that leads"},
+	{"stop-leader", ofProcess, theLeader, (*blow).stop, always, "SIGTERM of the node that leads, and its start"},
+	{"kill-follower", ofProcess, aFollower, (*blow).kill, always, "kill -9 of another node"},
+	{"kill-all", ofProcess, allNodes, (*blow).kill, always, "kill -9 of all nodes at once"},
+	{"pause-leader", ofProcess, theLeader, (*blow).pausedLeader, canSuspend, "SIGSTOP of the leader; reads are queued at it when another leads, and then SIGCONT"},
+	{"pause-follower", ofProcess, aFollower, (*blow).pause, canSuspend, "SIGSTOP of another node, and SIGCONT"},
+	{"rolling-restart", ofProcess, allNodes, (*blow).rollingRestart, always, "SIGTERM of each node in turn, and its start"},
+	{"transfer", ofMembers, noNode, (*blow).transfer, always, "the leadership is handed to another node, three times"},
+	{"pollers", ofLoad, allNodes, (*blow).pollers, always, "5,000 workers poll at the same time"},
+	{"cut-follower", ofLink, aFollower, (*blow).cut, canCut, "a node that does not lead is cut off from all others, both ways"},
+	{cutLeader, ofLink, theLeader, (*blow).cut, canCut, "the leader is cut off from all others, both ways"},
+	{"deaf-leader", ofLink, theLeader, oneWay(false), canCut, "the leader is heard by the others and hears none of them"},
+	{"mute-leader", ofLink, theLeader, oneWay(true), canCut, "the leader hears the others and is heard by none of them"},
+	{"cut-one-way", ofLink, twoNodes, (*blow).cutOneWay, canCut, "one node does not hear one other, which hears it"},
+	{"slow-link", ofLink, twoNodes, (*blow).slowLink, canCut, "all that two nodes say to each other is delayed"},
+	{"lossy-link", ofLink, twoNodes, (*blow).lossyLink, canCut, "connections between two nodes are lost again and again, with what is on them"},
+	{"lost-answers", ofLink, anyNode, answers(switchboard.Rule{Sever: 0.5}, time.Second, 4*time.Second), always, "answers to a node's clients are lost, with their connections, after the request was sent"},
+	{"held-answers", ofLink, allNodes, answers(switchboard.Rule{Hold: true}, time.Second/2, 3*time.Second), always, "answers of all nodes are held, and come late"},
+	{"disk-error", ofDisk, theLeader, (*blow).diskError, canInject, "each fsync and fdatasync of the leader fails with EIO; it must end, and is started again"},
+	{"disk-hang", ofDisk, theLeader, (*blow).diskHang, canInject, "no fsync and fdatasync of the leader returns; it must end, and is started again"},
+	{"disk-slow", ofDisk, anyNode, (*blow).diskSlow, canInject, "each fsync and fdatasync of a node takes longer"},
+	{"file-limit", ofDisk, anyNode, (*blow).fileLimit, canLimit, "a node's files may not grow (RLIMIT_FSIZE); it must end, and is started again"},
+	{"disk-full", ofDisk, smallNode, (*blow).fullDisk, canFill, "the file system of a node's data (a small one) is full, and has room again"},
+	{"full-follower", ofDisk, smallNode, (*blow).fullFollower, canFill, "pictures are uploaded at a node that does not lead and whose disk is full"},
+	{"damaged-log", ofDisk, aFollower, damage(logFile, false, overwriteHead), always, "the head of a dead node's log is overwritten: it must refuse to start"},
+	{"damaged-state", ofDisk, aFollower, damage("state/state.bolt", true, overwriteHead), always, "the head of a dead node's state is overwritten: it must be rebuilt"},
+	{"damaged-snapshot", ofDisk, aFollower, damage("raft/snapshots/*/state.bin", false, halve), always, "the newest snapshot of a dead node is cut in half: it must refuse to start"},
+	{"replace-member", ofMembers, anyNode, (*blow).replaceMember, always, "a node is lost with its data; another one joins by a token, under a new id, and the lost one is removed"},
+	{"clock-step", ofClock, anyNode, (*blow).steps, canBuild, "a node's wall clock steps back and forth by up to a minute and a half, while it leads or not"},
+	{"clock-ahead", ofClock, aFollower, farOff(1), canBuild, "the leader dies while another node's wall clock is 40 days or 3 years ahead"},
+	{"clock-behind", ofClock, aFollower, farOff(-1), canBuild, "the leader dies while another node's wall clock is 40 days or 3 years behind"},
+	{"settings", ofOperators, allNodes, (*blow).otherLists, always, "every list in the settings is another one in a dry run at each node, and then in a deploy that is rolled back"},
+	{"purge", ofOperators, allNodes, (*blow).purged, hasTime, "a hundred jobs of 2,000 pictures are queued, and purged at once; then a node is killed, which has to read that again"},
+	{rewordedUpgrade, ofOperators, allNodes, (*blow).upgrades, canBuild, "the nodes are upgraded one after the other to a program that words all it says otherwise and has newer Unicode tables, and back"},
+	{"kill-worker", ofWorkers, noNode, killWorkers(false), hasWorkers, "kill -9 of a worker on the Go SDK"},
+	{"kill-workers", ofWorkers, noNode, killWorkers(true), hasWorkers, "kill -9 of all workers on the Go SDK at once"},
+	{"pause-worker", ofWorkers, noNode, (*blow).pauseWorker, canPauseWorker, "SIGSTOP of a worker on the Go SDK for longer than its lease lives, and SIGCONT: others have its work by then"},
 }
 
 func always(*campaign) string { return "" }
+
+func canSuspend(*campaign) string { return local.CannotSuspend() }
+
+func canInject(*campaign) string { return local.CannotInject() }
+
+func canCut(*campaign) string { return switchboard.Missing() }
 
 // blow is a fault that strikes.
 type blow struct {
 	*campaign
 	dice  *rand.Rand
 	event *event
+	place int // the first of those that are hit
 }
 
 // event is a blow as it is told: which nodes were hit, when it began, when everything was mended and when all served again.
@@ -78,50 +131,60 @@ type event struct {
 // errUnfit says that a fault could not strike now; it is not counted.
 var errUnfit = errors.New("not now")
 
-// hits notes who is struck, which is now.
+// hits notes who is struck.
 func (b *blow) hits(places ...int) {
-	if b.event.Places == nil {
-		b.event.Began = time.Since(b.began)
-	}
-	b.event.Places = places
 	var ids []string
 	for _, p := range places {
-		ids = append(ids, b.at(p).node.ID)
+		ids = append(ids, b.at(p).ID)
 	}
-	b.event.Node = strings.Join(ids, ", ")
+	b.place, b.event.Places, b.event.Node = places[0], places, strings.Join(ids, ", ")
 }
 
-// someone is any place, or one that does not lead.
-func (b *blow) someone() int { return b.dice.IntN(b.places()) }
-
-func (b *blow) follower(ctx context.Context) (int, error) {
-	lead, err := b.leader(ctx)
-	if err != nil {
-		return 0, err
-	}
-	return (lead + 1 + b.dice.IntN(b.places()-1)) % b.places(), nil
-}
-
-// onLeader strikes the node that leads.
-func onLeader(strike func(ctx context.Context, b *blow, place int) error) func(context.Context, *blow) error {
-	return func(ctx context.Context, b *blow) error {
+// aim chooses who is struck.
+func (b *blow) aim(ctx context.Context, t target) error {
+	other := func(than int) int { return (than + 1 + b.dice.IntN(b.places()-1)) % b.places() }
+	switch t {
+	case anyNode:
+		b.hits(b.dice.IntN(b.places()))
+	case twoNodes:
+		one := b.dice.IntN(b.places())
+		b.hits(one, other(one))
+	case allNodes:
+		for place := range b.places() {
+			b.hits(append(b.event.Places, place)...)
+		}
+	case theLeader, aFollower:
 		place, err := b.leader(ctx)
 		if err != nil {
 			return err
 		}
-		return strike(ctx, b, place)
+		if t == aFollower {
+			place = other(place)
+		}
+		b.hits(place)
+	case smallNode:
+		if len(b.mounts) == 0 {
+			return fmt.Errorf("%w: no node has a small file system", errUnfit)
+		}
+		b.hits(b.places() - 1)
 	}
+	return nil
 }
 
-// onFollower strikes one that does not.
-func onFollower(strike func(ctx context.Context, b *blow, place int) error) func(context.Context, *blow) error {
-	return func(ctx context.Context, b *blow) error {
-		place, err := b.follower(ctx)
-		if err != nil {
-			return err
+// process is that of the node that is struck.
+func (b *blow) process() *local.Process { return b.at(b.place).Process() }
+
+// deposed reports whether another node than the one that is struck comes to lead in time. Until then it calls urge.
+func (b *blow) deposed(ctx context.Context, limit time.Duration, urge func()) (ok bool, err error) {
+	began := b.lived()
+	err = local.Until(ctx, 200*time.Millisecond, func() (bool, error) {
+		lead, err := b.leader(ctx)
+		if ok = lead != b.place; !ok && err == nil {
+			urge()
 		}
-		return strike(ctx, b, place)
-	}
+		return ok || b.lived()-began > limit, err
+	})
+	return ok, err
 }
 
 // between is a random time.
@@ -144,176 +207,93 @@ const settling = 3 * time.Second
 // quietEvery is how many faults lie between two looks at a cluster that nobody uses.
 const quietEvery = 12
 
-// strikes strikes until the time is over, and leaves everything well.
-func (x *campaign) strikes(ctx context.Context) error {
-	dice := rand.New(rand.NewPCG(x.Seed, 1))
-	if err := rig.Pause(ctx, settling); err != nil {
-		return x.enough(err)
-	}
-	defer x.watch(event{}) // what ended behind the last fault is found by nobody else: recover starts it
+// strikes strikes until the time is over: with each kind once, in any order, and then again.
+func (x *campaign) strikes(ctx context.Context, kinds []fault) error {
+	dice := newDice(x.Seed, 1)
+	err := local.Pause(ctx, settling)
 	var deck []fault
-	for struck := 0; time.Since(x.began) < x.For; {
+	for struck := 0; err == nil && time.Since(x.began) < x.For; deck = deck[1:] {
 		if len(deck) == 0 {
-			if deck = x.shuffled(dice); len(deck) == 0 {
-				return errors.New("no fault of those that were asked for can be had here")
-			}
+			deck = slices.Clone(kinds)
+			dice.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
 		}
-		next := deck[0]
-		deck = deck[1:]
-		did, err := x.blow(ctx, next, dice)
-		if err != nil {
-			return x.enough(err)
-		}
-		if did {
-			if struck++; struck%quietEvery == 0 {
-				if err := x.quiet(ctx); err != nil {
-					return x.enough(err)
-				}
+		if _, err := x.blow(ctx, deck[0], dice); errors.Is(err, errUnfit) {
+			x.skip(deck[0].name, "NOT RUN: "+err.Error())
+		} else if err != nil {
+			return err
+		} else if struck++; struck%quietEvery == 0 {
+			if err := x.quiet(ctx); err != nil {
+				return err
 			}
 		}
 		calm := time.Duration(dice.ExpFloat64() * float64(x.Every))
-		if err := rig.Pause(ctx, min(calm, 4*x.Every, max(x.For-time.Since(x.began), 0))); err != nil {
-			return x.enough(err)
-		}
-	}
-	return nil
-}
-
-// enough tells an end that somebody wanted, or that a violation brought, from an error.
-func (x *campaign) enough(err error) error {
-	if errors.Is(err, errViolated) || errors.Is(err, context.Canceled) || x.verdicts.any() {
-		x.heal()
-		return nil
+		err = local.Pause(ctx, min(calm, 4*x.Every, max(x.For-time.Since(x.began), 0)))
 	}
 	return err
 }
 
-// shuffled is one of each kind that there is, in any order.
-func (x *campaign) shuffled(dice *rand.Rand) (deck []fault) {
-	for _, f := range x.kinds {
-		if x.skipped[f.name] == "" {
-			deck = append(deck, f)
-		}
-	}
-	dice.Shuffle(len(deck), func(i, j int) { deck[i], deck[j] = deck[j], deck[i] })
-	return deck
-}
-
 // blow strikes once, mends, and waits until all is well again. An error says that it could not; that the cluster is not well is
 // a violation.
-func (x *campaign) blow(ctx context.Context, f fault, dice *rand.Rand) (did bool, err error) {
+func (x *campaign) blow(ctx context.Context, f fault, dice *rand.Rand) (event, error) {
 	x.watch(event{})
-	e := event{Kind: f.name, Family: f.family, Began: time.Since(x.began)}
-	err = f.strike(ctx, &blow{campaign: x, dice: dice, event: &e})
-	if errors.Is(err, errUnfit) {
-		x.tally.mu.Lock()
-		known := x.unfit[f.name] == err.Error()
-		x.unfit[f.name] = err.Error()
-		x.tally.mu.Unlock()
-		if !known {
-			x.say("%s: %v", f.name, err)
-		}
-		return false, nil
+	e := event{Kind: f.name, Family: f.family}
+	if _, built := x.built.Load(f.program()); f.program() != "" && !built {
+		return e, fmt.Errorf("%w: its program is not built yet", errUnfit)
 	}
-	if err != nil && ctx.Err() == nil {
+	b := &blow{campaign: x, dice: dice, event: &e}
+	err := b.aim(ctx, f.target)
+	if err == nil {
+		e.Began = time.Since(x.began)
+		err = f.strike(b, ctx)
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, errUnfit) {
 		err = fmt.Errorf("%s of %s: %w", f.name, e.Node, err)
 	}
 	if err != nil {
-		return false, err
+		return e, err
 	}
 	x.watch(e)
 	e.Mended = time.Since(x.began)
-	if err := x.recover(ctx); err != nil {
-		if ctx.Err() != nil {
-			return false, err
-		}
-		x.verdicts.violate(ruleLive, "after %s of %s: %v", f.name, e.Node, err)
-	} else {
+	switch err := x.recover(ctx); {
+	case err == nil:
 		e.Whole = time.Since(x.began)
+	case ctx.Err() != nil:
+		return e, err
+	default:
+		x.violate(ruleLive, "after %s of %s: %v", f.name, e.Node, err)
 	}
 	x.sick.Store(0)
-	x.tally.mu.Lock()
-	x.events = append(x.events, e)
-	x.tally.faults++
-	x.tally.mu.Unlock()
-	x.say("%-16s %-10s %5.1f s, well again after %.1f s%s", e.Kind, e.Node, (e.Mended - e.Began).Seconds(), (e.Whole - e.Mended).Seconds(), note(e.Note))
-	return true, nil
-}
-
-func note(text string) string {
-	if text == "" {
-		return ""
-	}
-	return "; " + text
+	x.update(func(r *Record) { r.Events = append(r.Events, e) })
+	x.say("%-16s %-10s %5.1f s, well again after %.1f s%s", e.Kind, e.Node, (e.Mended - e.Began).Seconds(), (e.Whole - e.Mended).Seconds(), strings.TrimSuffix("; "+e.Note, "; "))
+	return e, nil
 }
 
 // watch looks for nodes that have ended by themselves and had no reason to: only those that a fault struck may have one.
 func (x *campaign) watch(e event) {
 	for place := range x.places() {
-		if p := x.at(place).node.Process(); p != nil && !(e.ends && slices.Contains(e.Places, place)) {
+		if p := x.at(place).Process(); p != nil && !(e.ends && slices.Contains(e.Places, place)) {
 			err := p.Failure()
-			x.verdicts.check(ruleEnds, err == nil, "after %s: %v", cmp.Or(e.Kind, "a while without a fault"), err)
+			x.check(ruleEnds, err == nil, "after %s: %v", cmp.Or(e.Kind, "a while without a fault"), err)
 		}
 	}
 	for _, w := range x.staff {
-		if err := w.process.Failure(); err != nil {
+		if err := w.Failure(); err != nil {
 			x.fail(err)
 		}
 	}
 }
 
-// heal undoes what is between the nodes.
-func (x *campaign) heal() { x.board.Heal() }
-
-// servePatience is how long a node may take from its start until it serves. One that is new, or has lost its state, reads all that was
-// written since a snapshot: millions of rows behind large jobs, on a machine that others share.
-const servePatience = 6 * time.Minute
-
-// start starts a node that does not run, and waits until it serves.
-func (f *fleet) start(ctx context.Context, n *local.Node) error {
-	if err := f.keepLog(n.ID); err != nil {
-		return err
-	}
-	began := time.Now()
-	err := n.Restart(ctx)
-	if err == nil || n.Process() == nil || !n.Process().Alive() || ctx.Err() != nil {
-		return err
-	}
-	// It runs, and was not waited for long enough.
-	ready, cancel := context.WithTimeoutCause(ctx, servePatience-time.Since(began), fmt.Errorf("not within %s", servePatience))
-	defer cancel()
-	return n.WaitReady(ready)
-}
-
 // recover heals the lines, starts what does not run, and wants all nodes to serve and to write.
 func (x *campaign) recover(ctx context.Context) error {
-	x.heal()
-	if err := x.each(func(place int) error {
-		n := x.at(place).node
-		if p := n.Process(); p == nil || !p.Alive() {
-			return x.start(ctx, n)
-		}
-		ready, cancel := context.WithTimeoutCause(ctx, servePatience, fmt.Errorf("not within %s", servePatience))
-		defer cancel()
-		return n.WaitReady(ready)
-	}); err != nil {
+	x.board.Heal()
+	if err := x.each(ctx, x.start); err != nil {
 		return err
 	}
-	if err := x.each(func(place int) error { return x.writes(ctx, place) }); err != nil {
+	if err := x.each(ctx, x.writes); err != nil {
 		return err
 	}
-	x.verdicts.passed(ruleLive)
+	x.passed(ruleLive)
 	return x.equal(ctx)
-}
-
-func (x *campaign) each(do func(place int) error) error {
-	errs := make([]error, x.places())
-	var all sync.WaitGroup
-	for place := range x.places() {
-		all.Go(func() { errs[place] = do(place) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
 }
 
 // writeWithin is how long the first write after a healing may take.
@@ -322,41 +302,28 @@ const writeWithin = 10 * time.Second
 // writes wants a node to acknowledge a write in time.
 func (x *campaign) writes(ctx context.Context, place int) error {
 	began := x.lived()
-	for {
-		got := x.once(place, request{
-			method: "POST", path: "/auth/anon", limit: writeWithin, key: fmt.Sprintf("live-%d", x.number()),
-			body: map[string]any{"device_hash": fmt.Sprintf("live-%d-%d", x.Seed, x.number())},
-		})
-		took := x.lived() - began
-		if got.code == "" && took <= writeWithin {
-			return nil
+	return local.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+		got := x.once(place, x.signIn(writeWithin))
+		if x.lived()-began <= writeWithin {
+			return got.code == "", nil
 		}
-		if took > writeWithin { // a stall that has just ended is not noted yet
-			if err := rig.Pause(ctx, 3*stallTick); err != nil {
-				return err
-			}
-			took = x.lived() - began
+		err := local.Pause(ctx, 3*stallTick) // a stall that has just ended is not noted yet
+		if took := x.lived() - began; err == nil && took > writeWithin {
+			err = fmt.Errorf("%s acknowledged no write for %s (the last answer: %s)", x.at(place).ID, took.Round(time.Millisecond), got.code)
 		}
-		if took > writeWithin {
-			return fmt.Errorf("%s acknowledged no write for %s (the last answer: %s)", x.at(place).node.ID, took.Round(time.Millisecond), got.code)
-		}
-		if err := rig.Pause(ctx, 100*time.Millisecond); err != nil {
-			return err
-		}
-	}
+		return false, err
+	})
 }
 
 // equal asks the cluster whether its nodes hold the same, under load.
 func (x *campaign) equal(ctx context.Context) error {
-	api := x.patient()
-	defer api.Close()
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("no node compares"))
 	defer cancel()
-	v, err := api.Operator().Verify(ctx, false)
+	v, err := x.patient().Operator().Verify(ctx, false)
 	if err != nil {
 		return err
 	}
-	x.verdicts.check(ruleReplicas, len(v.Odd) == 0 && len(v.Alarms) == 0, "nodes differ: %+v, alarms %+v, from entry %d", v.Odd, v.Alarms, v.First)
+	x.check(ruleReplicas, len(v.Odd) == 0 && len(v.Alarms) == 0, "nodes differ: %+v, alarms %+v, from entry %d", v.Odd, v.Alarms, v.First)
 	return nil
 }
 
@@ -367,13 +334,6 @@ const (
 	stallFrom = time.Second / 2 // a tick that comes so late is a stall: leaders are deposed for less than that
 )
 
-// stalls are the times in which the whole machine stood still.
-type stalls struct {
-	mu   sync.Mutex
-	all  []Gap
-	lost time.Duration
-}
-
 // watchStalls notes each stall, until ctx ends: it waits for a moment, and for the disk as the nodes do.
 func (x *campaign) watchStalls(ctx context.Context) {
 	probe, err := os.Create(filepath.Join(x.dir, "probe"))
@@ -382,35 +342,23 @@ func (x *campaign) watchStalls(ctx context.Context) {
 		return
 	}
 	defer probe.Close()
-	for last := time.Now(); rig.Pause(ctx, stallTick) == nil; last = time.Now() {
+	for last := time.Now(); local.Pause(ctx, stallTick) == nil; last = time.Now() {
 		_, err := probe.WriteAt([]byte(last.String()), 0)
 		if err := errors.Join(err, probe.Sync()); err != nil {
 			x.fail(err)
 			return
 		}
-		gap := time.Since(last)
-		if gap < stallFrom {
-			continue
+		if gap := time.Since(last); gap >= stallFrom {
+			x.update(func(r *Record) { r.Stalls = append(r.Stalls, Gap{time.Since(x.began) - gap, gap}) })
+			x.say("the machine stood still for %.1f s, with everything on it", gap.Seconds())
 		}
-		x.stalls.mu.Lock()
-		x.stalls.all = append(x.stalls.all, Gap{time.Since(x.began) - gap, gap})
-		x.stalls.lost += gap
-		x.stalls.mu.Unlock()
-		x.say("the machine stood still for %.1f s, with everything on it", gap.Seconds())
 	}
-}
-
-// lived is how long the campaign lasts, without stalls.
-func (x *campaign) lived() time.Duration {
-	x.stalls.mu.Lock()
-	defer x.stalls.mu.Unlock()
-	return time.Since(x.began) - x.stalls.lost
 }
 
 // livesFor waits until the machine has run for so long, or over says that it is enough.
 func (x *campaign) livesFor(ctx context.Context, d time.Duration, over func() bool) error {
 	for ; d > 0 && !over(); d -= stallTick { // a stall is one tick
-		if err := rig.Pause(ctx, min(d, stallTick)); err != nil {
+		if err := local.Pause(ctx, min(d, stallTick)); err != nil {
 			return err
 		}
 	}

@@ -1,215 +1,225 @@
 package campaign
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/akfldk1028/stoker/internal/local"
+	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
-
-func canInject(*campaign) string { return local.CannotInject() }
 
 // endWithin is how long a node may run on whose disk fails: a write that does not return is given up after 3 s, a flush of the
 // state after 9 s, and both only once there is something to write.
 const endWithin = 30 * time.Second
 
-var diskFaults = []fault{
-	{"disk-error", ofDisk, "each fsync and fdatasync of the leader fails with EIO; it must end, and is started again", canInject, func(ctx context.Context, b *blow) error {
-		return b.failing(ctx, "error=EIO")
-	}},
-	{"disk-hang", ofDisk, "no fsync and fdatasync of the leader returns; it must end, and is started again", canInject, func(ctx context.Context, b *blow) error {
-		return b.failing(ctx, "delay_enter=60000000")
-	}},
-	{"disk-slow", ofDisk, "each fsync and fdatasync of a node takes longer", canInject, func(ctx context.Context, b *blow) error {
-		place := b.someone()
-		b.hits(place)
-		delay := b.between(20*time.Millisecond, 400*time.Millisecond)
-		b.event.Note = fmt.Sprintf("by %s", delay.Round(time.Millisecond))
-		mend, err := b.at(place).node.Process().Inject(fmt.Sprintf("delay_enter=%d", delay.Microseconds()))
-		if err != nil {
-			return err
-		}
-		defer mend()
-		return b.hold(ctx, 2*time.Second, 8*time.Second)
-	}},
-	{"file-limit", ofDisk, "a node's files may not grow (RLIMIT_FSIZE); it must end, and is started again", canLimit, func(ctx context.Context, b *blow) error {
-		place := b.someone()
-		b.fails(place)
-		p := b.at(place).node.Process()
-		if err := limitFiles(p.Pid(), 16<<10); err != nil {
-			return err
-		}
-		return b.ends(ctx, p)
-	}},
-	{"disk-full", ofDisk, "the file system of a node's data (a small one) is full, and has room again", canFill, fullDisk},
-	{"full-follower", ofDisk, "pictures are uploaded at a node that does not lead and whose disk is full", canFill, fullFollower},
-	{"damaged-log", ofDisk, "the head of a dead node's log is overwritten: it must refuse to start", always, func(ctx context.Context, b *blow) error {
-		return b.damage(ctx, logFile, false, overwriteHead)
-	}},
-	{"damaged-state", ofDisk, "the head of a dead node's state is overwritten: it must be rebuilt", always, func(ctx context.Context, b *blow) error {
-		return b.damage(ctx, "state/state.bolt", true, overwriteHead)
-	}},
-	{"damaged-snapshot", ofDisk, "the newest snapshot of a dead node is cut in half: it must refuse to start", always, func(ctx context.Context, b *blow) error {
-		return b.damage(ctx, "raft/snapshots/*/state.bin", false, halve)
-	}},
+func (b *blow) diskError(ctx context.Context) error {
+	b.fails()
+	return b.inject("error=EIO", func() error { return b.ends(ctx) })
 }
 
-// failing lets the leader's disk fail as strace is told, until the node has ended.
-func (b *blow) failing(ctx context.Context, inject string) error {
-	place, err := b.leader(ctx)
+func (b *blow) diskHang(ctx context.Context) error {
+	b.fails()
+	if err := b.inject("delay_enter=60000000", func() error { return b.hold(ctx, 6*time.Second, 9*time.Second) }); err != nil {
+		return err
+	}
+	return b.ends(ctx) // only now: strace keeps the thread that waits, and with it the process
+}
+
+func (b *blow) diskSlow(ctx context.Context) error {
+	delay := b.between(20*time.Millisecond, 400*time.Millisecond)
+	b.event.Note = fmt.Sprintf("by %s", delay.Round(time.Millisecond))
+	return b.inject(fmt.Sprintf("delay_enter=%d", delay.Microseconds()), func() error { return b.hold(ctx, 2*time.Second, 8*time.Second) })
+}
+
+func (b *blow) fileLimit(ctx context.Context) error {
+	b.fails()
+	if err := limitFiles(b.process().Pid(), 16<<10); err != nil {
+		return err
+	}
+	return b.ends(ctx)
+}
+
+// inject lets the node's syncs be as strace is told, until meanwhile returns.
+func (b *blow) inject(what string, meanwhile func() error) error {
+	mend, err := b.process().Inject(what)
 	if err != nil {
 		return err
 	}
-	b.fails(place)
-	p := b.at(place).node.Process()
-	mend, err := p.Inject(inject)
-	if err != nil {
-		return err
-	}
-	if inject == "error=EIO" {
-		defer mend()
-		return b.ends(ctx, p)
-	}
-	err = b.hold(ctx, 6*time.Second, 9*time.Second) // strace keeps the thread that waits, and with it the process
-	mend()
-	return errors.Join(err, b.ends(ctx, p))
+	defer mend()
+	return meanwhile()
 }
 
-// fails notes whose disk fails: it may answer so, and must end.
-func (b *blow) fails(place int) {
-	b.hits(place)
+// fails notes that the node's disk fails: it may answer so, and must end.
+func (b *blow) fails() {
 	b.event.ends = true
-	b.sick.Store(int64(place + 1))
+	b.sick.Store(int64(b.place + 1))
 }
 
 // ends waits until a node has ended by itself.
-func (b *blow) ends(ctx context.Context, p *local.Process) error {
-	ended := func() bool {
-		select {
-		case <-p.Ended():
-			return true
-		default:
-			return false
-		}
+func (b *blow) ends(ctx context.Context) error {
+	err := b.livesFor(ctx, endWithin, func() bool { return !b.process().Alive() })
+	if err == nil && b.process().Alive() {
+		b.violate(ruleEnds, "%s runs on %s after its disk has failed (%s)", b.event.Node, endWithin, b.event.Kind)
 	}
-	if err := b.livesFor(ctx, endWithin, ended); err != nil {
-		return err
-	}
-	if !ended() {
-		b.verdicts.violate(ruleEnds, "%s runs on %s after its disk has failed (%s)", b.event.Node, endWithin, b.event.Kind)
-	}
-	return nil
+	return err
 }
 
-// damage kills a node that does not lead, does something to one of its files, and starts it: it must come back with all that it
+// damage kills a node, spoils one of its files, and starts it: it must come back with all that it
 // had, or must refuse, since what it has confirmed with its vote is not known any more. One that refuses gets its file back, as if
 // the disk had been mended; nothing is lost meanwhile, since the others have it.
-func (b *blow) damage(ctx context.Context, name string, rebuilt bool, how func(b *blow, path string) (string, error)) error {
-	place, err := b.follower(ctx)
-	if err != nil {
-		return err
+func damage(name string, rebuilt bool, spoil func(*blow, []byte) []byte) strike {
+	return func(b *blow, ctx context.Context) error {
+		n := b.at(b.place)
+		if b.newest(n.ID, name) == "" {
+			return fmt.Errorf("%w: %s has no %s yet", errUnfit, n.ID, name)
+		}
+		b.event.ends = true
+		n.Kill()
+		path := b.newest(n.ID, name) // as it has left them
+		whole, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if err := os.WriteFile(path, spoil(b, whole), 0o600); err != nil {
+			return err
+		}
+		if err = b.start(ctx, b.place); ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		refused := err != nil && !n.Process().Alive() // one that runs on may be voting
+		b.check(ruleEnds, (err == nil) == rebuilt && refused != rebuilt, "%s of %s: %s, and it starts: %v; it has ended: %v", b.event.Kind, n.ID, b.event.Note, err == nil, refused)
+		if err == nil {
+			b.event.Note += "; it came back"
+			return nil
+		}
+		b.event.Note += "; it refused to start, and came back with the file as it was"
+		n.Kill()
+		if err := os.WriteFile(path, whole, 0o600); err != nil {
+			return err
+		}
+		return b.start(ctx, b.place)
 	}
-	n := b.at(place).node
-	found, err := b.files(n.ID, name)
-	if err != nil || len(found) == 0 {
-		return fmt.Errorf("%w: %s has no %s yet", errUnfit, n.ID, name)
-	}
-	b.hits(place)
-	b.event.ends = true
-	n.Kill()
-	if found, err = b.files(n.ID, name); err != nil || len(found) == 0 { // as it has left them
-		return fmt.Errorf("%s has no %s any more: %w", n.ID, name, err)
-	}
-	path := found[len(found)-1]
-	spare := path + ".spare"
-	if err := copyFile(path, spare); err != nil {
-		return err
-	}
-	defer os.Remove(spare)
-	what, err := how(b, path)
-	if err != nil {
-		return err
-	}
-	if err = b.start(ctx, n); ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	refused := err != nil && !n.Process().Alive() // one that runs on may be voting
-	b.verdicts.check(ruleEnds, (err == nil) == rebuilt && refused != rebuilt, "%s of %s: %s, and it starts: %v; it has ended: %v", b.event.Kind, n.ID, what, err == nil, refused)
-	if err == nil {
-		b.event.Note = what + "; it came back"
-		return nil
-	}
-	b.event.Note = what + "; it refused to start, and came back with the file as it was"
-	n.Kill()
-	if err := os.Rename(spare, path); err != nil {
-		return err
-	}
-	return b.start(ctx, n)
 }
 
 // logFile is wherever the log's newest entries are.
 const logFile = "the log"
 
-// files are those of a node's data that a pattern matches, the newest last.
-func (f *fleet) files(id, pattern string) ([]string, error) {
-	if pattern != logFile {
-		found, err := filepath.Glob(filepath.Join(f.data(id), pattern))
-		found = slices.DeleteFunc(found, func(path string) bool { return strings.Contains(path, ".tmp"+string(filepath.Separator)) }) // a snapshot that is being made
-		slices.SortFunc(found, func(a, b string) int { return written(a).Compare(written(b)) })                                       // by name term 9 is behind term 10
-		return found, err
+// newest returns the file of a node's data that matches a pattern and was written last (by name term 9 is behind term 10); "" if none does.
+func (f *fleet) newest(id, pattern string) (newest string) {
+	if pattern == logFile {
+		return cmp.Or(f.newest(id, "raft/wal/*.wal"), f.newest(id, "raft/raft.db"))
 	}
-	segments, err := f.files(id, "raft/wal/*.wal")
-	if err != nil || len(segments) > 0 {
-		return segments, err
+	found, _ := filepath.Glob(filepath.Join(f.data(id), pattern)) // a bad pattern matches nothing
+	var at time.Time
+	for _, path := range found {
+		unfinished := strings.Contains(path, ".tmp"+string(filepath.Separator)) // a snapshot that is being made
+		if s, err := os.Stat(path); err == nil && !unfinished && !s.ModTime().Before(at) {
+			newest, at = path, s.ModTime()
+		}
 	}
-	return f.files(id, "raft/raft.db")
-}
-
-// written is when a file was; that of one that is gone by now was long ago.
-func written(path string) (at time.Time) {
-	if s, err := os.Stat(path); err == nil {
-		at = s.ModTime()
-	}
-	return at
+	return newest
 }
 
 const page = 4096
 
 // overwriteHead fills the first pages of a file, those by which all others are found, with bytes that mean nothing.
-func overwriteHead(b *blow, path string) (string, error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
+func overwriteHead(b *blow, file []byte) []byte {
 	junk := make([]byte, 4*page)
 	for i := range junk {
 		junk[i] = byte(b.dice.Uint32())
 	}
-	if _, err := f.WriteAt(junk, 0); err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%d bytes overwritten", len(junk)), f.Sync()
+	b.event.Note = fmt.Sprintf("%d bytes overwritten", len(junk))
+	return append(junk, file[min(len(junk), len(file)):]...)
 }
 
-func halve(_ *blow, path string) (string, error) {
-	s, err := os.Stat(path)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("cut to %d bytes of %d", s.Size()/2, s.Size()), os.Truncate(path, s.Size()/2)
+func halve(b *blow, file []byte) []byte {
+	b.event.Note = fmt.Sprintf("cut to %d bytes of %d", len(file)/2, len(file))
+	return file[:len(file)/2]
 }
 
-func copyFile(from, to string) error {
-	text, err := os.ReadFile(from)
+// full leaves the node one of some numbers of MiB, until meanwhile returns.
+func (b *blow) full(left []int64, meanwhile func() error) error {
+	free := left[b.dice.IntN(len(left))]
+	b.event.Note = fmt.Sprintf("%d MiB free", free)
+	empty, err := fill(b.data(b.event.Node), free)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(to, text, 0o600)
+	defer empty()
+	return meanwhile()
+}
+
+// fullDisk leaves a node less room than it wants, or next to none.
+func (b *blow) fullDisk(ctx context.Context) error {
+	return b.full([]int64{6, 40}, func() error { return b.hold(ctx, 2*time.Second, 8*time.Second) })
+}
+
+// fullFollower uploads pictures at a node whose disk is full, and at others. Others have room: they are taken, or the node says that
+// it is its disk. When there is room again it takes them itself.
+func (b *blow) fullFollower(ctx context.Context) error {
+	place := b.place
+	if ok, err := b.deposed(ctx, servePatience, func() { _ = b.elect(ctx, (place+1)%b.places()) }); err != nil || !ok {
+		return cmp.Or(err, fmt.Errorf("%w: nobody else comes to lead", errUnfit))
+	}
+	if err := b.full([]int64{1, 6, 40}, func() error { return b.uploadsAt(ctx, place) }); err != nil {
+		return err
+	}
+	if err := b.hold(ctx, 2*time.Second, 3*time.Second); err != nil { // a node looks every second
+		return err
+	}
+	got, err := b.uploadAt(ctx, place)
+	b.check(ruleRoom, err != nil || got.status/100 == 2, "%s has room again and answers an upload %d %s", b.event.Node, got.status, got.code)
+	return err
+}
+
+// uploadsAt uploads for some seconds at a node that has no room.
+func (b *blow) uploadsAt(ctx context.Context, place int) error {
+	if err := b.hold(ctx, time.Second, 2*time.Second); err != nil {
+		return err
+	}
+	taken, refused := 0, 0
+	for began := b.lived(); b.lived()-began < 5*time.Second && !b.violated(); {
+		got, err := b.uploadAt(ctx, place)
+		if err != nil {
+			return err
+		}
+		b.check(ruleRoom, got.status/100 == 2 || got.status == http.StatusInsufficientStorage,
+			"%s has no room and answers an upload %d %s", b.event.Node, got.status, got.code)
+		if got.status/100 == 2 {
+			taken++
+		} else {
+			refused++
+		}
+	}
+	b.event.Note += fmt.Sprintf("; %d uploads were taken and %d refused", taken, refused)
+	return nil
+}
+
+// uploadAt opens a job at any node, and uploads its picture at one.
+func (b *blow) uploadAt(ctx context.Context, place int) (got answer, err error) {
+	app := b.patient().App("")
+	ticket, err := b.trialJob(ctx, app)
+	if err != nil {
+		return got, err
+	}
+	got = b.put(place, ticket.PresignedURLs[0].URL, []byte(rig.Pixel))
+	if got.status/100 == 2 { // what was taken is there
+		err = app.ConfirmUpload(ctx, ticket.JobID)
+		b.check(ruleRoom, err == nil, "%s took an upload, and its job cannot be confirmed: %v", b.event.Node, err)
+	}
+	return got, app.Cancel(ctx, ticket.JobID)
+}
+
+// trialJob signs a new user in and opens a job of one picture.
+func (b *blow) trialJob(ctx context.Context, app *client.App) (client.Ticket, error) {
+	if _, err := app.SignIn(ctx, b.unique()); err != nil {
+		return client.Ticket{}, err
+	}
+	return app.CreateJob(ctx, rig.Preset, 1)
 }

@@ -4,94 +4,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
-	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/lab/drive"
 	"github.com/akfldk1028/stoker/internal/local"
 )
 
-func canSuspend(*campaign) string { return local.CannotSuspend() }
-
-var processFaults = []fault{
-	{"kill-leader", ofProcess, "kill -9 of the node that leads", always, onLeader(func(ctx context.Context, b *blow, place int) error {
-		return b.kill(ctx, place)
-	})},
-	{"stop-leader", ofProcess, "SIGTERM of the node that leads, and its start", always, onLeader(func(ctx context.Context, b *blow, place int) error {
-		b.hits(place)
-		return errors.Join(b.stop(ctx, place), b.hold(ctx, 0, 2*time.Second))
-	})},
-	{"kill-follower", ofProcess, "kill -9 of another node", always, onFollower(func(ctx context.Context, b *blow, place int) error {
-		return b.kill(ctx, place)
-	})},
-	{"kill-all", ofProcess, "kill -9 of all nodes at once", always, func(ctx context.Context, b *blow) error {
-		return b.kill(ctx, all(b.campaign)...)
-	}},
-	{"pause-leader", ofProcess, "SIGSTOP of the leader; reads are queued at it when another leads, and then SIGCONT", canSuspend, pausedLeader},
-	{"pause-follower", ofProcess, "SIGSTOP of another node, and SIGCONT", canSuspend, onFollower(func(ctx context.Context, b *blow, place int) error {
-		b.hits(place)
-		p := b.at(place).node.Process()
-		if err := p.Suspend(); err != nil {
-			return err
-		}
-		return errors.Join(b.hold(ctx, 500*time.Millisecond, 6*time.Second), p.Resume())
-	})},
-	{"rolling-restart", ofProcess, "SIGTERM of each node in turn, and its start", always, func(ctx context.Context, b *blow) error {
-		b.hits(all(b.campaign)...)
-		for place := range b.places() {
-			if err := b.stop(ctx, place); err != nil {
-				return err
-			}
-			if err := b.start(ctx, b.at(place).node); err != nil {
-				return err
-			}
-		}
-		return nil
-	}},
-	{"transfer", ofMembers, "the leadership is handed to another node, three times", always, func(ctx context.Context, b *blow) error {
-		for range 3 {
-			place, err := b.follower(ctx)
-			if err != nil {
-				return err
-			}
-			b.hits(place)
-			_, err = b.at(place).api.Operator().TransferLeadership(ctx, b.at(place).node.ID)
-			if refused := (*client.Error)(nil); err != nil && !errors.As(err, &refused) {
-				return err
-			}
-			if err := rig.Pause(ctx, 300*time.Millisecond); err != nil {
-				return err
-			}
-		}
-		return nil
-	}},
-	{"pollers", ofLoad, "5,000 workers poll at the same time", always, pollers},
-}
-
-func all(x *campaign) (places []int) {
-	for place := range x.places() {
-		places = append(places, place)
-	}
-	return places
-}
-
-// stop asks a node to end, and waits until it has.
-func (b *blow) stop(ctx context.Context, place int) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 15*time.Second, errors.New("it took too long"))
-	defer cancel()
-	return b.at(place).node.Process().Stop(ctx)
+// stop asks a node to end, and leaves it so for a while.
+func (b *blow) stop(ctx context.Context) error {
+	return errors.Join(b.process().StopWithin(stopPatience), b.hold(ctx, 0, 2*time.Second))
 }
 
 // kill kills nodes at once, and leaves them dead for a while.
-func (b *blow) kill(ctx context.Context, places ...int) error {
-	b.hits(places...)
+func (b *blow) kill(ctx context.Context) error {
 	var dead sync.WaitGroup
-	for _, place := range places {
-		dead.Go(b.at(place).node.Kill)
+	for _, place := range b.event.Places {
+		dead.Go(b.at(place).Kill)
 	}
 	dead.Wait()
 	return b.hold(ctx, 0, 4*time.Second)
+}
+
+func (b *blow) rollingRestart(ctx context.Context) error {
+	for place := range b.places() {
+		if err := b.restart(ctx, place, b.binary); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// suspend stops a process for a while.
+func (b *blow) suspend(ctx context.Context, p *local.Process, least, most time.Duration) error {
+	if err := p.Suspend(); err != nil {
+		return err
+	}
+	return errors.Join(b.hold(ctx, least, most), p.Resume())
+}
+
+func (b *blow) pause(ctx context.Context) error {
+	return b.suspend(ctx, b.process(), 500*time.Millisecond, 6*time.Second)
 }
 
 // queued is how many reads wait at a leader that is paused.
@@ -99,17 +55,12 @@ const queued = 10
 
 // pausedLeader stops the leader, has another one elected and write, queues reads at the one that sleeps, and wakes it: it believes
 // to lead, and must not answer from what it has.
-func pausedLeader(ctx context.Context, b *blow) error {
-	lead, err := b.leader(ctx)
-	if err != nil {
-		return err
-	}
+func (b *blow) pausedLeader(ctx context.Context) error {
+	lead, p := b.place, b.process()
 	u, ok := b.lone(lead)
 	if !ok {
 		return fmt.Errorf("%w: nobody could sign in", errUnfit)
 	}
-	b.hits(lead)
-	p := b.at(lead).node.Process()
 	if err := p.Suspend(); err != nil {
 		return err
 	}
@@ -120,7 +71,7 @@ func pausedLeader(ctx context.Context, b *blow) error {
 	}
 	floor := u.credits
 	for range 3 {
-		if credits, ok := b.grantTo(u, next); ok {
+		if credits, ok := b.once(next, b.grantOf(u.id, b.unique(), 1)).credits(); ok {
 			floor = credits
 		}
 	}
@@ -148,43 +99,33 @@ type loner struct {
 
 func (x *campaign) lone(place int) (u loner, ok bool) {
 	var in client.SignedIn
-	got := x.once(place, request{method: "POST", path: "/auth/anon", body: map[string]any{"device_hash": fmt.Sprintf("lone-%d-%d", x.Seed, x.number())}})
-	got.into(&in)
-	u = loner{id: in.UserID, token: in.Token}
-	if got.code != "" {
+	got := x.once(place, x.signIn(attemptLimit))
+	if got.into(&in); got.code != "" {
 		return u, false
 	}
-	u.credits, ok = x.creditsOf(u, place)
+	u = loner{id: in.UserID, token: in.Token}
+	u.credits, ok = x.once(place, u.me()).credits()
 	return u, ok
 }
 
-// creditsOf reads at one node.
-func (x *campaign) creditsOf(u loner, place int) (credits int64, ok bool) {
-	var me struct{ Credits int64 }
-	got := x.once(place, request{method: "GET", path: "/me", token: u.token})
-	got.into(&me)
-	return me.Credits, got.code == ""
+func (u loner) me() request { return request{method: "GET", path: "/me", token: u.token} }
+
+// signIn asks for a new user, once however often it is sent.
+func (x *campaign) signIn(limit time.Duration) request {
+	return request{method: "POST", path: "/auth/anon", limit: limit, key: x.unique(), body: map[string]any{"device_hash": x.unique()}}
 }
 
-// grantTo books a credit at a node and gives what there is then.
-func (b *blow) grantTo(u loner, place int) (credits int64, ok bool) {
-	var me struct{ Credits int64 }
-	got := b.once(place, b.grantOf(u, fmt.Sprintf("lone-%d", b.number())))
-	got.into(&me)
-	return me.Credits, got.code == ""
-}
-
-// grantOf books a credit, once for each ref.
-func (x *campaign) grantOf(u loner, ref string) request {
+// grantOf books credits, once for each ref.
+func (x *campaign) grantOf(user, ref string, amount int64) request {
 	return request{
-		method: "POST", path: "/admin/users/" + u.id + "/credits", token: x.where.AdminToken, key: ref, body: map[string]any{"amount": 1, "reason": ref},
+		method: "POST", path: "/admin/users/" + user + "/credits", token: x.where.AdminToken, key: ref, body: map[string]any{"amount": amount, "reason": ref},
 	}
 }
 
 // notBelow reads at one node: it may have no answer, but none that is older than what was acknowledged before.
 func (b *blow) notBelow(u loner, place int, floor int64) {
-	if credits, ok := b.creditsOf(u, place); ok {
-		b.verdicts.check(ruleStale, credits >= floor, "%s showed %d credits of user %s when %d had been acknowledged before it was asked", b.event.Node, credits, u.id, floor)
+	if credits, ok := b.once(place, u.me()).credits(); ok {
+		b.check(ruleStale, credits >= floor, "%s showed %d credits of user %s when %d had been acknowledged before it was asked", b.event.Node, credits, u.id, floor)
 	}
 }
 
@@ -192,34 +133,18 @@ func (b *blow) notBelow(u loner, place int, floor int64) {
 const crowdOf = 5000
 
 // pollers park thousands of polls for a preset of which there is no work, besides all that goes on.
-func pollers(ctx context.Context, b *blow) error {
-	b.hits(all(b.campaign)...)
-	var polls sync.WaitGroup
-	var mu sync.Mutex
-	said := map[int]int{}
-	for i := range crowdOf {
-		polls.Go(func() {
-			got := b.park(i)
-			mu.Lock()
-			said[got.status]++
-			mu.Unlock()
+func (b *blow) pollers(ctx context.Context) error {
+	var noWork atomic.Int64
+	_, err := drive.Drive(ctx, crowdOf, 1000, drive.Span{For: drive.Forever, Ops: crowdOf}, func(_ context.Context, i int) error {
+		got := b.direct(i%b.places(), 40*time.Second, request{ // there are not descriptors enough for a crowd behind a switchboard
+			method: "POST", path: "/queue/lease", token: b.where.WorkerToken,
+			body: map[string]any{"worker_id": fmt.Sprintf("crowd-%d", i), "max_items": 1, "wait_s": 6, "presets": []string{"seller"}},
 		})
-		if i%50 == 0 {
-			if err := rig.Pause(ctx, 50*time.Millisecond); err != nil {
-				break
-			}
+		if got.status == http.StatusNoContent {
+			noWork.Add(1)
 		}
-	}
-	polls.Wait()
-	b.event.Note = fmt.Sprintf("%d of %d were answered that there is no work", said[204], crowdOf)
-	return nil
-}
-
-// park polls at a node's own port: there are not descriptors enough for a crowd behind a switchboard.
-func (b *blow) park(i int) answer {
-	place := i % b.places()
-	return b.send("http://"+b.at(place).direct, place, request{
-		method: "POST", path: "/queue/lease", token: b.where.WorkerToken, limit: 40 * time.Second,
-		body: map[string]any{"worker_id": fmt.Sprintf("crowd-%d", i), "max_items": 1, "wait_s": 6, "presets": []string{"seller"}},
+		return nil
 	})
+	b.event.Note = fmt.Sprintf("%d of %d were answered that there is no work", noWork.Load(), crowdOf)
+	return err
 }

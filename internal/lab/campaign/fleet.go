@@ -1,6 +1,7 @@
 package campaign
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,92 +18,71 @@ import (
 	"github.com/akfldk1028/stoker/internal/lab/switchboard"
 	"github.com/akfldk1028/stoker/internal/lab/variant"
 	"github.com/akfldk1028/stoker/internal/local"
-	"github.com/akfldk1028/stoker/internal/setup"
 )
 
 // seat is a place in the cluster; the node that sits there may be replaced by another one.
 type seat struct {
-	node   *local.Node // its HTTP is the door for clients
-	direct string      // host:port of its own public port
-	api    *client.Client
+	*local.Node        // its HTTP is the door for clients
+	direct      string // host:port of its own public port
+	api         *client.Client
+	names       []string // of all that sat here
+	starts      int
 }
 
 // fleet is the cluster and what is between its nodes and before their clients.
 type fleet struct {
 	dir, binary string
 	logStore    string // as stoker.toml has it, or either
-	board       switchboard.Board
+	board       *switchboard.Board
 	where       client.Cluster
+	mounts      []string // small file systems; if there are any, the last seat's data lies on one
 
-	mu     sync.Mutex
-	seats  []seat
-	all    []*local.Node  // that were ever started
-	names  [][]string     // of those that sat at each place
-	starts map[string]int // of each node, again
-	mounts []string
-	tmpfs  int // the seat whose data lies on a small file system of its own; -1: none
+	mu    sync.Mutex
+	seats []seat
+}
+
+func newFleet(c *Command, dir string) *fleet {
+	f := &fleet{dir: dir, binary: c.Binary, logStore: c.LogStore, seats: slices.Repeat([]seat{{Node: &local.Node{}}}, c.Nodes)}
+	f.board = switchboard.New(f.processes)
+	return f
 }
 
 // open builds the program unless there is one, founds a cluster and starts it.
-func (f *fleet) open(ctx context.Context, n int) error {
-	f.tmpfs = -1
-	var err error
+func (f *fleet) open(ctx context.Context) (err error) {
 	if f.binary, err = variant.Program(ctx, f.binary, f.dir); err != nil {
 		return err
 	}
-	var direct []string
-	r, err := rig.Found(rig.Plan{Nodes: n, Binary: f.binary, LogStore: f.firstStore(), Dir: f.dir, Founded: func(_ string, nodes []setup.Node) error {
-		for _, n := range nodes {
-			direct = append(direct, fmt.Sprintf("127.0.0.1:%d", n.HTTP))
-		}
-		return f.connect(nodes, direct)
-	}})
+	cluster, err := local.Found(f.dir, f.binary, "", f.places())
 	if err != nil {
 		return err
 	}
-	f.where, f.seats = r.Where, make([]seat, n)
-	for i, n := range r.Cluster.Nodes {
-		if err := f.take(i, n, direct[i]); err != nil {
-			return err
-		}
-	}
-	f.mountOne()
-	return r.Cluster.Start(ctx)
-}
-
-// connect puts the switchboard between the nodes, and between them and their clients.
-func (f *fleet) connect(nodes []setup.Node, direct []string) error {
-	f.board.Processes = f.processes
-	if err := f.board.Connect(f.dir, nodes); err != nil {
+	if f.where, err = client.LoadOperator(filepath.Join(f.dir, "operator.toml")); err != nil {
 		return err
 	}
-	doors := map[string]string{}
-	var err error
-	for i, addr := range direct {
-		if doors[addr], err = f.board.ClientDoor(i, addr); err != nil {
-			return err
-		}
+	if err := f.sit(0, cluster.Nodes...); err != nil {
+		return err
 	}
+	_ = f.mount(f.at(f.places() - 1).ID) // if this machine does not let us, the faults that need it say so
+	return f.each(ctx, f.start)
+}
+
+// sit gives nodes that do not run the places from first on, behind doors of the switchboard.
+func (f *fleet) sit(first int, nodes ...*local.Node) error {
+	doors, err := f.board.Connect(first, nodes, true)
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for i, n := range nodes {
-		if err := errors.Join(switchboard.Reroute(f.config(n.ID), doors), f.spare(n.ID)); err != nil {
-			return err
-		}
-		if f.logStore == either {
-			if err := f.keepIn(n.ID, logStores[i%2]); err != nil {
-				return err
-			}
-		}
+		s := &f.seats[first+i]
+		s.Node, s.direct, s.names = n, n.HTTP, append(s.names, n.ID)
+		n.HTTP = doors[s.direct]
+		f.where.Endpoints[first+i] = "http://" + n.HTTP
+		s.api = f.client(30*time.Second, n.HTTP)
 	}
-	return nil
-}
-
-// spare lets a node be content with a smaller disk.
-func (f *fleet) spare(id string) error {
-	text, err := os.ReadFile(f.config(id))
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(f.config(id), []byte(strings.Replace(string(text), "min_free_mb = 256", "min_free_mb = 64", 1)), 0o600)
+	return os.WriteFile(f.operator(), fmt.Appendf(nil, "endpoints = [%s]\nadmin_token = %q\nworker_token = %q\n",
+		`"`+strings.Join(f.where.Endpoints, `", "`)+`"`, f.where.AdminToken, f.where.WorkerToken), 0o600)
 }
 
 // either is a log that is now in one store and now in the other.
@@ -112,83 +92,81 @@ var logStores = [...]string{"boltdb", "wal"}
 
 var logStoreLine = regexp.MustCompile(`(?m)^log_store = "\w+"`)
 
-// keepLog says in a node's stoker.toml where its log shall be from its next start on: with either, twice in one store, and then
-// twice in the other.
-func (f *fleet) keepLog(id string) error {
+// configure edits a node's stoker.toml for its next start: it is content with a small disk, and with either its log is twice in one
+// store, and then twice in the other.
+func (f *fleet) configure(place int) error {
 	f.mu.Lock()
-	if f.starts == nil {
-		f.starts = map[string]int{}
-	}
-	n := f.starts[id]
-	f.starts[id]++
+	f.seats[place].starts++
 	f.mu.Unlock()
-	if f.logStore == either {
-		return f.keepIn(id, logStores[n/2%2])
+	s, store := f.at(place), f.logStore
+	if store == either {
+		store = logStores[(place+s.starts)/2%2]
 	}
-	return f.keepIn(id, f.logStore)
-}
-
-// firstStore is where the logs of a new cluster are.
-func (f *fleet) firstStore() string {
-	if f.logStore == either {
-		return logStores[0]
-	}
-	return f.logStore
-}
-
-func (f *fleet) keepIn(id, store string) error {
-	text, err := os.ReadFile(f.config(id))
+	text, err := os.ReadFile(s.Config)
 	if err != nil {
 		return err
 	}
 	if !logStoreLine.Match(text) {
-		return fmt.Errorf("%s has no log_store", f.config(id))
+		return fmt.Errorf("%s has no log_store", s.Config)
 	}
-	return os.WriteFile(f.config(id), logStoreLine.ReplaceAll(text, fmt.Appendf(nil, "log_store = %q", store)), 0o600)
+	text = bytes.Replace(text, []byte("min_free_mb = 256"), []byte("min_free_mb = 64"), 1)
+	return os.WriteFile(s.Config, logStoreLine.ReplaceAll(text, fmt.Appendf(nil, "log_store = %q", store)), 0o600)
 }
 
-// take has a node sit at a place.
-func (f *fleet) take(place int, n *local.Node, direct string) error {
-	one := f.where
-	one.Endpoints, one.Patience, one.AttemptTimeout = []string{"http://" + n.HTTP}, 30*time.Second, 12*time.Second
-	api, err := client.New(one)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	f.seats[place] = seat{node: n, direct: direct, api: api}
-	f.all = append(f.all, n)
-	for len(f.names) <= place {
-		f.names = append(f.names, nil)
-	}
-	f.names[place] = append(f.names[place], n.ID)
-	f.where.Endpoints = nil
-	for _, s := range f.seats {
-		if s.node != nil {
-			f.where.Endpoints = append(f.where.Endpoints, "http://"+s.node.HTTP)
+// servePatience is how long a node may take from its start until it serves. One that is new, or has lost its state, reads all that was
+// written since a snapshot: millions of rows behind large jobs, on a machine that others share.
+const servePatience = 6 * time.Minute
+
+// start starts a node unless it runs, and waits until it serves.
+func (f *fleet) start(ctx context.Context, place int) error {
+	n := f.at(place)
+	if n.Pid() == 0 {
+		if err := f.configure(place); err != nil {
+			return err
+		}
+		if err := n.Start(); err != nil {
+			return err
 		}
 	}
-	f.mu.Unlock()
-	return f.writeOperator()
+	ctx, cancel := context.WithTimeoutCause(ctx, servePatience, fmt.Errorf("not within %s", servePatience))
+	defer cancel()
+	return n.WaitReady(ctx)
+}
+
+// stopPatience is how long a node may take to end when it is asked to.
+const stopPatience = 15 * time.Second
+
+// restart asks a node to end, and starts it again as a program.
+func (f *fleet) restart(ctx context.Context, place int, binary string) error {
+	if err := f.at(place).Process().StopWithin(stopPatience); err != nil {
+		return err
+	}
+	f.at(place).Binary = binary
+	return f.start(ctx, place)
+}
+
+// each does something at all places at once.
+func (f *fleet) each(ctx context.Context, do func(ctx context.Context, place int) error) error {
+	return local.Parallel(ctx, f.places(), f.places(), do)
 }
 
 // operator is the path of an operator.toml that names the nodes as they are now.
 func (f *fleet) operator() string { return filepath.Join(f.dir, "campaign.toml") }
 
-func (f *fleet) writeOperator() error {
-	return os.WriteFile(f.operator(), fmt.Appendf(nil, "endpoints = [%s]\nadmin_token = %q\nworker_token = %q\n",
-		`"`+strings.Join(f.where.Endpoints, `", "`)+`"`, f.where.AdminToken, f.where.WorkerToken), 0o600)
-}
-
-// patient is a client of all nodes that tries again for minutes.
+// patient is a client of all nodes that begins at any of them, and tries again for minutes.
 func (f *fleet) patient() *client.Client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := f.where
-	all.Patience, all.AttemptTimeout = 3*time.Minute, 12*time.Second
-	c, err := client.New(all)
+	return f.client(3*time.Minute, f.where.Endpoints...)
+}
+
+// client needs no Close: it shares the connections of the load.
+func (f *fleet) client(patience time.Duration, endpoints ...string) *client.Client {
+	to := f.where
+	to.Endpoints, to.Patience, to.AttemptTimeout, to.Transport = endpoints, patience, 12*time.Second, web.Transport
+	c, err := client.New(to)
 	if err != nil {
-		panic(err) // each of its addresses has been one of a node's client
+		panic(err) // its addresses are those of listeners
 	}
 	return c
 }
@@ -202,29 +180,30 @@ func (f *fleet) at(place int) seat {
 func (f *fleet) places() int { return len(f.seats) }
 
 func (f *fleet) processes() (pids []int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, s := range f.seats {
-		pid := 0
-		if s.node != nil {
-			if p := s.node.Process(); p != nil && p.Alive() {
-				pid = p.Pid()
-			}
-		}
-		pids = append(pids, pid)
+	for place := range f.places() {
+		pids = append(pids, f.at(place).Pid())
 	}
 	return pids
 }
 
-func (f *fleet) config(id string) string { return filepath.Join(f.dir, id, "stoker.toml") }
-func (f *fleet) data(id string) string   { return filepath.Join(f.dir, id, "data") }
+// history returns the names of the nodes that sat at each place.
+func (f *fleet) history() (names [][]string) {
+	for place := range f.places() {
+		names = append(names, f.at(place).names)
+	}
+	return names
+}
+
+func (f *fleet) log(name string) string { return filepath.Join(f.dir, "log", name+".log") }
+
+func (f *fleet) data(id string) string { return filepath.Join(f.dir, id, "data") }
 
 // leader is the place of the node that leads, other than those named.
 func (f *fleet) leader(ctx context.Context, but ...int) (int, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 20*time.Second, errors.New("not for 20 s"))
 	defer cancel()
 	place, _, err := rig.Leader(ctx, f.places(), func(place int) *client.Client {
-		if slices.Contains(but, place) || !f.alive(place) {
+		if slices.Contains(but, place) || f.at(place).Pid() == 0 {
 			return nil
 		}
 		return f.at(place).api
@@ -232,19 +211,16 @@ func (f *fleet) leader(ctx context.Context, but ...int) (int, error) {
 	return place, err
 }
 
-func (f *fleet) alive(place int) bool {
-	p := f.at(place).node.Process()
-	return p != nil && p.Alive()
+// elect hands the leadership to a node.
+func (f *fleet) elect(ctx context.Context, place int) error {
+	_, err := f.at(place).api.Operator().TransferLeadership(ctx, f.at(place).ID)
+	return err
 }
 
-// shut ends all nodes and what is between them. It may be called twice.
+// shut ends all nodes and what is between them.
 func (f *fleet) shut() {
-	f.mu.Lock()
-	all := f.all
-	f.all = nil
-	f.mu.Unlock()
-	for _, n := range all {
-		n.Kill()
+	for place := range f.places() {
+		f.at(place).Kill()
 	}
 	f.board.Close()
 	f.unmount()

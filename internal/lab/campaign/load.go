@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
@@ -33,7 +32,7 @@ type user struct {
 	busy       int  // clients and workers that are at it
 	leaving    bool // no client begins anything new
 	sealed     bool // nothing is recorded any more
-	unresolved []func(context.Context) bool
+	unresolved []func() bool
 	unknown    int               // operations that are left open
 	refs       map[string]string // of grants: what their clients know, by the reason in the ledger
 	mark       mark
@@ -43,16 +42,18 @@ type user struct {
 // job is what its user knows of it.
 type job struct {
 	id     string
-	items  int
 	urls   []client.PresignedURL
 	stage  int // 0 created, 1 uploaded, 2 executed, 3 canceled; as far as somebody was told
 	inputs int
 }
 
+// stages are where the commands of a user take a job.
+var stages = map[judge.Kind]int{judge.Confirm: 1, judge.Execute: 2, judge.Cancel: 3}
+
 // mark is a state that somebody was shown, by its token.
 type mark struct {
 	token string
-	rank  map[string]int // of jobs, that no later state may be below
+	jobs  []judge.JobSeen // that no later state may be behind
 }
 
 // enter says whether a client may begin something; every true is followed by exit.
@@ -77,21 +78,45 @@ func (u *user) join() bool {
 	return true
 }
 
-func (u *user) exit() {
-	u.mu.Lock()
-	u.busy--
-	u.mu.Unlock()
-}
+func (u *user) exit() { u.locked(func() { u.busy-- }) }
 
-func (u *user) record(ops ...judge.Op) {
+func (u *user) locked(f func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for _, o := range ops {
-		if o.Code == judge.Unknown && !o.Reads() {
-			u.unknown++
-		}
+	f()
+}
+
+// record adds an operation to the history, and keeps what the user has learned by it.
+func (u *user) record(o judge.Op, got answer) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.history.Ops = append(u.history.Ops, o)
+	j := &job{}
+	if at := slices.IndexFunc(u.jobs, func(j *job) bool { return j.id == o.Job }); at >= 0 {
+		j = u.jobs[at]
 	}
-	u.history.Ops = append(u.history.Ops, ops...)
+	switch {
+	case o.Code == judge.Unknown && !o.Reads():
+		u.unknown++
+	case o.Code == "JOB_INVALID_TRANSITION": // somebody was quicker
+		j.stage = max(j.stage, stages[o.Kind])
+	case o.Code != "":
+	case o.Kind == judge.MakeRule:
+		u.rules = append(u.rules, o.Rule)
+	case o.Kind == judge.DropRule:
+		u.rules = slices.DeleteFunc(u.rules, func(r string) bool { return r == o.Rule })
+	case o.Kind == judge.Create:
+		var in client.Ticket
+		got.into(&in)
+		u.jobs = append(u.jobs, &job{id: o.Job, urls: in.PresignedURLs})
+		u.mark = mark{got.index, []judge.JobSeen{{ID: o.Job, Status: "created"}}}
+	case o.Kind == judge.Upload && j.inputs == o.Idx:
+		j.inputs++
+	case len(o.Jobs) > 0:
+		u.mark = mark{got.index, o.Jobs}
+	default:
+		j.stage = max(j.stage, stages[o.Kind])
+	}
 }
 
 // old says whether the user has done enough. Many open ends make a history hard to decide.
@@ -106,11 +131,8 @@ type crowd struct {
 	fresh   chan *user // made and not yet seen by anybody
 	aging   chan *user // to be retired
 	popular [population]atomic.Pointer[user]
-	people  atomic.Int64
-
-	mu      sync.Mutex
-	byID    map[string]*user
-	retired map[string]remains
+	living  sync.Map // *user by id
+	retired sync.Map // remains by id
 }
 
 // remains is what a retired user had, which must never change again.
@@ -119,35 +141,30 @@ type remains struct {
 	jobs    map[string]string // status by id
 }
 
-// begin has users made and retired as others wear them out.
-func (c *crowd) begin(x *campaign, load *sync.WaitGroup) {
-	c.fresh, c.aging = make(chan *user, population/2), make(chan *user, 1000)
-	for range makers {
-		load.Go(func() { c.make(x) })
+// makeUser makes a user, with or without a plan, with some credits.
+func (a *actor) makeUser(ctx context.Context) error {
+	exit := a.enter()
+	u, err := a.newUser(ctx, []string{"", "pro", "pro"}[a.dice.IntN(3)], 1+a.dice.IntN(30))
+	exit()
+	if err != nil {
+		return fmt.Errorf("a new user: %w", err)
 	}
-	for range auditors {
-		load.Go(func() { c.retire(x) })
+	select {
+	case a.crowd.fresh <- u:
+	case <-a.leave: // nobody has seen it
 	}
+	return nil
 }
 
-// make makes users until the load ends.
-func (c *crowd) make(x *campaign) {
-	for !x.over() {
-		if !x.calm.enter() {
-			x.rest(50 * time.Millisecond)
-			continue
-		}
-		u, err := x.newUser()
-		x.calm.leave()
-		if err != nil {
-			x.fail(fmt.Errorf("a new user: %w", err))
-			return
-		}
-		select {
-		case c.fresh <- u:
-		case <-x.leave: // nobody has seen it
-		}
+// retire audits a user that has done enough.
+func (a *actor) retire(context.Context) error {
+	select {
+	case u := <-a.crowd.aging:
+		defer a.enter()()
+		a.audit(u)
+	case <-a.leave:
 	}
+	return nil
 }
 
 // rest are the users that nobody has audited when the load is over.
@@ -163,59 +180,26 @@ func (c *crowd) rest() (all []*user) {
 	return all
 }
 
-// retire audits users that have done enough.
-func (c *crowd) retire(x *campaign) {
-	for {
-		select {
-		case u := <-c.aging:
-			for !x.calm.enter() {
-				x.rest(50 * time.Millisecond)
-			}
-			x.audit(u)
-			x.calm.leave()
-		case <-x.leave:
-			return
-		}
-	}
-}
-
-// newUser signs somebody in, with or without a plan, with some credits.
-func (x *campaign) newUser() (*user, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
-	defer cancel()
-	api := x.patient()
-	defer api.Close()
-	n := x.crowd.people.Add(1)
-	dice := rand.New(rand.NewPCG(x.Seed, uint64(n)+1_000_000))
-	app := api.App("")
-	in, err := app.SignIn(ctx, fmt.Sprintf("campaign-%d-%d", x.Seed, n))
+// newUser signs somebody in and begins its history.
+func (x *campaign) newUser(ctx context.Context, plan string, credits int) (*user, error) {
+	in, err := rig.NewUser(ctx, x.patient(), x.unique(), plan, int64(credits))
 	if err != nil {
 		return nil, err
 	}
-	if dice.IntN(3) > 0 {
-		if err := api.Operator().SetPlan(ctx, in.UserID, "pro"); err != nil {
-			return nil, err
-		}
-	}
-	if err := api.Operator().GrantCredits(ctx, in.UserID, int64(1+dice.IntN(30)), "welcome"); err != nil {
+	me, err := x.patient().App(in.Token).Me(ctx)
+	if err != nil {
 		return nil, err
 	}
-	var me client.Me
-	if me, err = app.Me(ctx); err != nil {
-		return nil, err
-	}
-	u := &user{id: in.UserID, token: in.Token, refs: map[string]string{}, mark: mark{rank: map[string]int{}}}
+	u := &user{id: in.ID, token: in.Token, refs: map[string]string{}}
 	u.history.Account = judge.Account{
 		User: u.id, Credits: me.Credits, MaxJobs: me.Limits.MaxConcurrency, MaxRules: me.Limits.MaxRuleSlots, MaxItems: int64(me.Limits.MaxItems),
 	}
-	x.crowd.mu.Lock()
-	x.crowd.byID[u.id] = u
-	x.crowd.mu.Unlock()
+	x.crowd.living.Store(u.id, u)
 	return u, nil
 }
 
 // pick gives the user at a place of the list; whoever has become old there is replaced.
-func (c *crowd) pick(x *campaign, place int) *user {
+func (c *crowd) pick(place int) *user {
 	u := c.popular[place].Load()
 	if u != nil && !u.old() {
 		return u
@@ -237,114 +221,104 @@ func (c *crowd) pick(x *campaign, place int) *user {
 
 // find gives a user that is not retired.
 func (c *crowd) find(id string) *user {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.byID[id]
+	found, _ := c.living.Load(id)
+	u, _ := found.(*user)
+	return u
 }
 
-func (c *crowd) bury(u *user, left remains) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.byID, u.id)
-	c.retired[u.id] = left
-}
-
-// actor is a thread that speaks for one user after the other, at one node after the other.
+// actor is a thread that speaks for one user after the other, or as a worker, at one node after the other.
 type actor struct {
 	*campaign
 	client int
 	dice   *rand.Rand
+	life   int // a worker that has misbehaved goes on under another name, or it would be in quarantine
 }
 
-// deed is something that an actor may do; chances are relative.
-type deed struct {
+func (x *campaign) newActor() *actor {
+	n := int(x.actors.Add(1))
+	return &actor{campaign: x, client: n, dice: newDice(x.Seed, 100+n)}
+}
+
+// actions are what a user may do, with their chances in percent.
+var actions = []struct {
 	chance int
 	do     func(a *actor, u *user)
-}
-
-var deeds = []deed{
-	{34, func(a *actor, u *user) { a.see(u, judge.ReadMe, nil) }},
-	{14, func(a *actor, u *user) { a.seeJob(u) }},
-	{8, func(a *actor, u *user) { a.session(u) }},
-	{5, func(a *actor, u *user) { a.see(u, judge.ReadJobs, nil) }},
-	{4, func(a *actor, u *user) { a.see(u, judge.ReadRules, nil) }},
+}{
+	{33, func(a *actor, u *user) { a.see(u, judge.ReadMe, "") }},
+	{14, (*actor).seeJob},
+	{8, (*actor).session},
+	{5, func(a *actor, u *user) { a.see(u, judge.ReadJobs, "") }},
+	{4, func(a *actor, u *user) { a.see(u, judge.ReadRules, "") }},
 	{7, func(a *actor, u *user) { a.grant(u, int64(1+a.dice.IntN(20))) }},
 	{2, func(a *actor, u *user) { a.grant(u, -int64(1+a.dice.IntN(15))) }},
-	{4, func(a *actor, u *user) { a.makeRule(u) }},
-	{3, func(a *actor, u *user) { a.dropRule(u) }},
-	{20, func(a *actor, u *user) { a.advance(u) }},
+	{4, (*actor).makeRule},
+	{3, (*actor).dropRule},
+	{20, (*actor).advance},
 }
 
-// work does one thing after the other until the load ends.
-func (a *actor) work() {
-	popularity := rand.NewZipf(a.dice, 1.1, 2, population-1)
-	total := 0
-	for _, d := range deeds {
-		total += d.chance
+// use does one thing for some user.
+func (a *actor) use(ctx context.Context) error {
+	if err := a.pace.Wait(context.WithoutCancel(ctx)); err != nil {
+		return err
 	}
-	for !a.over() {
-		if a.pace.Wait(context.Background()) != nil {
-			return
-		}
-		if !a.calm.enter() {
-			a.rest(50 * time.Millisecond)
-			continue
-		}
-		if u := a.crowd.pick(a.campaign, int(popularity.Uint64())); u != nil && u.enter() {
-			n, at := a.dice.IntN(total), 0
-			for n >= deeds[at].chance {
-				n -= deeds[at].chance
-				at++
-			}
-			deeds[at].do(a, u)
-			u.exit()
-		} else {
-			a.rest(10 * time.Millisecond) // nobody is there
-		}
-		a.calm.leave()
+	defer a.enter()()
+	u := a.crowd.pick(int(rand.NewZipf(a.dice, 1.1, 2, population-1).Uint64()))
+	if u == nil || !u.enter() {
+		a.rest(10 * time.Millisecond) // nobody is there
+		return nil
 	}
+	defer u.exit()
+	n, at := a.dice.IntN(100), 0
+	for ; n >= actions[at].chance; at++ {
+		n -= actions[at].chance
+	}
+	actions[at].do(a, u)
+	return nil
 }
 
-func (a *actor) anywhere() int { return a.dice.IntN(a.places()) }
-
-// begin is an operation from its call on.
-func (a *actor) begin(kind judge.Kind) judge.Op {
-	return judge.Op{Kind: kind, Client: a.client, Call: a.now()}
+// do sends a request to a node, as an operation of a user.
+func (a *actor) do(u *user, o judge.Op, place int, send func(int, request) answer, r request) judge.Op {
+	o.Client, o.Node, o.Call = a.client, a.at(place).ID, a.now()
+	return a.finish(u, o, send(place, r))
 }
 
-// finish is its return, with what came of it.
-func (x *campaign) finish(o *judge.Op, got answer) {
-	o.Return, o.Code = x.now(), got.code
-	x.tally.count(o)
+// finish is the return of an operation, with what came of it.
+func (x *campaign) finish(u *user, o judge.Op, got answer) judge.Op {
+	x.decode(&o, got)
+	u.record(o, got)
+	return o
 }
+
+// reads are the paths of operations; that of a job is followed by its id.
+var reads = map[judge.Kind]string{judge.ReadMe: "/me", judge.ReadJobs: "/jobs?limit=50", judge.ReadRules: "/rules", judge.ReadJob: "/jobs/"}
 
 // see is a linearizable read.
-func (a *actor) see(u *user, kind judge.Kind, j *job) {
-	place := a.anywhere()
-	o := a.begin(kind)
-	o.Node = a.at(place).node.ID
-	got := a.once(place, request{method: "GET", path: pathOf(kind, j), token: u.token})
-	show(&o, &got)
-	a.finish(&o, got)
-	u.saw(got, o)
-	u.record(o)
+func (a *actor) see(u *user, kind judge.Kind, job string) judge.Op {
+	return a.do(u, judge.Op{Kind: kind}, a.anywhere(), a.once, request{method: "GET", path: reads[kind] + job, token: u.token})
 }
 
-func pathOf(kind judge.Kind, j *job) string {
-	switch kind {
-	case judge.ReadMe:
-		return "/me"
-	case judge.ReadJobs:
-		return "/jobs?limit=50"
-	case judge.ReadRules:
-		return "/rules"
+func (a *actor) seeJob(u *user) {
+	if j := u.anyJob(a.dice); j != nil {
+		a.see(u, judge.ReadJob, j.id)
 	}
-	return "/jobs/" + j.id
 }
 
-// show reads what a read was shown.
-func show(o *judge.Op, got *answer) {
+// decode notes in an operation what it was told, and counts it.
+func (x *campaign) decode(o *judge.Op, got answer) {
 	switch o.Kind {
+	case judge.Create, judge.MakeRule, judge.Grant:
+		var in effect
+		got.into(&in)
+		o.Job, o.Rule, o.Credits = in.JobID, in.Rule.ID, in.Credits
+	case judge.Report:
+		var in client.Receipt
+		got.into(&in)
+		o.Processed, o.Status = in.Processed, string(in.JobStatus)
+	case judge.Callback:
+		var in struct{ Processed bool }
+		if got.into(&in); in.Processed {
+			o.Processed = 1
+		}
 	case judge.ReadMe:
 		var me client.Me
 		got.into(&me)
@@ -358,7 +332,7 @@ func show(o *judge.Op, got *answer) {
 			seen.Items += cmp.Or(letter, "p") // pending or running
 		}
 		o.Jobs = []judge.JobSeen{seen}
-	case judge.ReadJobs:
+	case judge.ReadJobs, sessionRead:
 		var in []client.JobSummary
 		got.into(&in)
 		for _, j := range in {
@@ -372,62 +346,36 @@ func show(o *judge.Op, got *answer) {
 		}
 		slices.Sort(o.Rules)
 	}
-}
-
-func (a *actor) seeJob(u *user) {
-	if j := u.anyJob(a.dice); j != nil {
-		a.see(u, judge.ReadJob, j)
-	}
+	o.Return, o.Code = x.now(), got.code
+	x.count(o)
 }
 
 // ranks say which status may follow which: a smaller one never comes after a larger one.
 var ranks = map[string]int{"created": 1, "uploaded": 2, "queued": 3, "running": 4, "done": 5, "failed": 5, "canceled": 5}
 
-// saw keeps the newest state that somebody was shown.
-func (u *user) saw(got answer, o judge.Op) {
-	if got.code != "" || got.index == "" {
-		return
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	m := mark{token: got.index, rank: map[string]int{}}
-	for _, j := range o.Jobs {
-		m.rank[j.ID] = ranks[j.Status]
-	}
-	if o.Kind == judge.Create && o.Job != "" {
-		m.rank[o.Job] = ranks["created"]
-	}
-	if len(m.rank) > 0 {
-		u.mark = m
-	}
-}
+// sessionRead is in no history: it need not be linearizable.
+const sessionRead judge.Kind = "session-read"
 
 // session reads with the token of a state that was shown, on whichever node, which waits until it has it: nothing may be older.
 func (a *actor) session(u *user) {
-	u.mu.Lock()
-	m := u.mark
-	u.mu.Unlock()
-	if m.token == "" {
+	var m mark
+	if u.locked(func() { m = u.mark }); m.token == "" {
 		a.seeJob(u)
 		return
 	}
-	began := a.now()
-	got := a.once(a.anywhere(), request{method: "GET", path: "/jobs?limit=50", token: u.token, index: m.token})
-	o := judge.Op{Kind: judge.ReadJobs, Call: began}
-	show(&o, &got)
-	o.Kind = "session-read"
-	a.finish(&o, got)
-	if got.code != "" {
+	o := judge.Op{Kind: sessionRead, Call: a.now()}
+	a.decode(&o, a.once(a.anywhere(), request{method: "GET", path: reads[judge.ReadJobs], token: u.token, index: m.token}))
+	if o.Code != "" {
 		return
 	}
-	a.verdicts.passed(ruleSession)
-	now := map[string]int{}
+	a.passed(ruleSession)
+	now := map[string]string{}
 	for _, j := range o.Jobs {
-		now[j.ID] = ranks[j.Status]
+		now[j.ID] = j.Status
 	}
-	for id, was := range m.rank {
-		if now[id] < was {
-			a.verdicts.violate(ruleSession, "user %s: job %s had rank %d at %s, and %d to a reader who waited for that", u.id, id, was, m.token, now[id])
+	for _, was := range m.jobs {
+		if ranks[now[was.ID]] < ranks[was.Status] {
+			a.violate(ruleSession, "user %s: job %s was %s at %s, and %q to a reader who waited for that", u.id, was.ID, was.Status, m.token, now[was.ID])
 		}
 	}
 }
@@ -444,148 +392,106 @@ func (u *user) anyJob(dice *rand.Rand) *job {
 	return u.jobs[dice.IntN(len(u.jobs))]
 }
 
-// decode is for answers whose form is known.
-func decode[T any](data json.RawMessage) (out T, err error) {
-	if err = json.Unmarshal(data, &out); err != nil {
-		err = fmt.Errorf("%w in %.200s", err, data)
-	}
-	return out, err
+func (a *actor) name() string { return fmt.Sprintf("w%d-%d", a.client, a.life) }
+
+func (a *actor) anywhere() int { return a.dice.IntN(a.places()) }
+
+// fenced notes who was given a fence, and wants nobody else to have had it.
+func (x *campaign) fenced(fence uint64, by string) {
+	first, _ := x.fences.LoadOrStore(fence, by)
+	x.check(ruleFence, first == by, "fence %d was given to %s and to %s", fence, first, by)
 }
 
-// hand is a worker that speaks the protocol itself, and not always as it should: it reports fifty times, says nothing, sleeps
+// work takes a lease as a worker that speaks the protocol itself, and not always as it should: it reports fifty times, says nothing, sleeps
 // longer than its lease lives.
-type hand struct {
-	*campaign
-	client int
-	dice   *rand.Rand
-	life   int // a worker that has misbehaved goes on under another name, or it would be in quarantine
-}
-
-// fences are all that were ever granted, and to which poll.
-type fences struct {
-	mu   sync.Mutex
-	held map[uint64]string
-}
-
-// take notes who was given a fence; another one who has had it is an error's other half.
-func (f *fences) take(fence uint64, by string) (other string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if was, known := f.held[fence]; known && was != by {
-		return was
+func (a *actor) work(context.Context) error {
+	if u, l := a.lease(); u != nil {
+		a.treat(u, l)
 	}
-	f.held[fence] = by
-	return ""
+	return nil
 }
 
-func (h *hand) name() string { return fmt.Sprintf("w%d-%d", h.client, h.life) }
-
-func (h *hand) anywhere() int { return h.dice.IntN(h.places()) }
-
-// work takes leases until the load ends.
-func (h *hand) work() {
-	for !h.over() {
-		call := h.now()
-		l, poll := h.poll()
-		if l == nil {
-			continue
-		}
-		by := h.name() + " " + poll
-		if other := h.fences.take(l.Fence, by); other != "" {
-			h.verdicts.violate(ruleFence, "fence %d was given to %s and to %s", l.Fence, other, by)
-		}
-		h.verdicts.passed(ruleFence)
-		u := h.crowd.find(l.UserID)
-		if u == nil || !u.join() {
-			continue // retired: the lease runs out
-		}
-		o := judge.Op{Kind: judge.Lease, Client: h.client, Job: l.JobID, Call: call}
-		for _, it := range l.Items {
-			o.Results = append(o.Results, judge.Result{Idx: it.Idx})
-		}
-		h.finish(&o, answer{})
-		u.record(o)
-		u.exit()
-		h.treat(u, l)
-	}
-}
-
-// poll parks a poll, and repeats it elsewhere until it is answered; the same poll gets the same grant.
-func (h *hand) poll() (*client.Grant, string) {
-	id := fmt.Sprintf("p%d", h.number())
-	body := map[string]any{"worker_id": h.name(), "max_items": 1 + h.dice.IntN(3), "wait_s": 2, "poll_id": id, "presets": []string{"interior"}}
-	place := h.anywhere()
-	for try := range 4 {
-		got := h.once((place+try)%h.places(), request{method: "POST", path: "/queue/lease", token: h.where.WorkerToken, body: body})
-		if got.status == 204 {
-			return nil, ""
-		}
-		if got.code == "" {
-			if l, err := decode[client.Grant](got.data); err == nil && l.LeaseID != "" {
-				return &l, id
-			}
-			return nil, ""
-		}
+// lease polls and records what was granted. The user is nil if nothing was, or if it is retired: then the lease runs out.
+func (a *actor) lease() (*user, *client.Grant) {
+	o, id := judge.Op{Kind: judge.Lease, Client: a.client, Call: a.now()}, a.unique()
+	got := a.until(a.anywhere(), request{ // the same poll gets the same grant
+		method: "POST", path: "/queue/lease", token: a.where.WorkerToken,
+		body: map[string]any{"worker_id": a.name(), "max_items": 1 + a.dice.IntN(3), "wait_s": 2, "poll_id": id, "presets": []string{rig.Preset}},
+	}, 4)
+	var l client.Grant
+	if got.into(&l); l.LeaseID == "" {
 		time.Sleep(100 * time.Millisecond)
+		return nil, nil
 	}
-	return nil, ""
+	a.fenced(l.Fence, a.name()+" "+id)
+	u := a.crowd.find(l.UserID)
+	if u == nil || !u.join() {
+		return nil, nil
+	}
+	defer u.exit()
+	o.Job = l.JobID
+	for _, it := range l.Items {
+		o.Results = append(o.Results, judge.Result{Idx: it.Idx})
+	}
+	a.finish(u, o, got)
+	return u, &l
 }
 
 // treat does with a lease what workers do, and what they should not.
-func (h *hand) treat(u *user, l *client.Grant) {
-	time.Sleep(time.Duration(h.dice.IntN(40)) * time.Millisecond)
-	switch n := h.dice.IntN(200); {
+func (a *actor) treat(u *user, l *client.Grant) {
+	time.Sleep(time.Duration(a.dice.IntN(40)) * time.Millisecond)
+	switch n := a.dice.IntN(200); {
 	case n < 1:
-		h.life++ // it has died: nobody hears of it again
+		a.life++ // it has died: nobody hears of it again
 	case n < 2:
-		h.oversleep(u, l)
+		a.oversleep(u, l)
 	case n < 6:
-		h.once(h.anywhere(), h.under(l, "release", map[string]any{"reason": "drain"}))
+		a.once(a.anywhere(), a.under(l, "release", map[string]any{"reason": "drain"}))
 	case n < 60:
 		for _, it := range l.Items {
-			h.callback(u, l, it.Idx, h.dice.IntN(4) > 0)
+			a.callback(u, l, it.Idx, a.dice.IntN(4) > 0)
 		}
 	default:
-		h.report(u, l)
+		a.report(u, l)
 	}
 }
 
-func (h *hand) under(l *client.Grant, verb string, body any) request {
-	return request{method: "POST", path: "/queue/leases/" + l.LeaseID + "/" + verb, token: h.where.WorkerToken, body: body, limit: 6 * time.Second}
+func (a *actor) under(l *client.Grant, verb string, body any) request {
+	return request{method: "POST", path: "/queue/leases/" + l.LeaseID + "/" + verb, token: a.where.WorkerToken, body: body, limit: 6 * time.Second}
 }
 
 // oversleep confirms the lease and says nothing for longer than it lives; what it reports then is another's by now.
-func (h *hand) oversleep(u *user, l *client.Grant) {
-	h.once(h.anywhere(), h.under(l, "heartbeat", map[string]any{}))
-	h.rest(leaseLife + 3*time.Second)
-	h.report(u, l)
-	h.life++
+func (a *actor) oversleep(u *user, l *client.Grant) {
+	a.once(a.anywhere(), a.under(l, "heartbeat", map[string]any{}))
+	a.rest(leaseLife + 3*time.Second)
+	a.report(u, l)
+	a.life++
 }
 
-func (h *hand) ends() judge.Result { return judge.Result{Done: h.dice.IntN(10) > 0} }
+// outcome decides how an item ends, adds that to an operation, and returns what a worker says of it.
+func (a *actor) outcome(o *judge.Op, idx int) map[string]any {
+	status := client.Done
+	if a.dice.IntN(10) == 0 {
+		status = client.Failed
+	}
+	o.Results = append(o.Results, judge.Result{Idx: idx, Done: status == client.Done})
+	return map[string]any{"idx": idx, "status": status}
+}
 
 // report reports all items at once; now and then it has uploaded something first.
-func (h *hand) report(u *user, l *client.Grant) {
-	o := judge.Op{Kind: judge.Report, Client: h.client, Job: l.JobID}
+func (a *actor) report(u *user, l *client.Grant) {
+	o := judge.Op{Kind: judge.Report, Job: l.JobID}
 	var body []map[string]any
-	var delivered []int
-	for _, it := range l.Items {
-		r := h.ends()
-		r.Idx = it.Idx
-		o.Results = append(o.Results, r)
-		one := map[string]any{"idx": it.Idx, "status": statusOf(r)}
-		if r.Done && h.dice.IntN(10) == 0 && h.deliver(l, it.OutputURL, it.Idx) {
-			one["output_key"] = it.OutputKey
-			delivered = append(delivered, it.Idx)
+	var delivered []result
+	for i, it := range l.Items {
+		body = append(body, a.outcome(&o, it.Idx))
+		if o.Results[i].Done && a.dice.IntN(10) == 0 && a.put(a.anywhere(), it.OutputURL, resultOf(l.JobID, it.Idx)).code == "" {
+			body[i]["output_key"] = it.OutputKey
+			delivered = append(delivered, result{l.JobID, it.Idx})
 		}
-		body = append(body, one)
 	}
-	if got := h.persist(u, o, h.under(l, "results", map[string]any{"results": body})); got.Code == "" && got.Processed == len(body) {
-		u.mu.Lock()
-		for _, idx := range delivered {
-			u.results = append(u.results, result{l.JobID, idx})
-		}
-		u.mu.Unlock()
+	if got := a.persist(u, o, a.anywhere(), a.under(l, "results", map[string]any{"results": body}), 6); got.Code == "" && got.Processed == len(body) {
+		u.locked(func() { u.results = append(u.results, delivered...) })
 	}
 }
 
@@ -595,66 +501,36 @@ type result struct {
 	idx int
 }
 
-func statusOf(r judge.Result) string {
-	if r.Done {
-		return "done"
-	}
-	return "failed"
-}
-
-// deliver uploads a result that says whose it is.
-func (h *hand) deliver(l *client.Grant, to string, idx int) bool {
-	at, err := url.Parse(to)
-	if err != nil {
-		return false
-	}
-	got := h.once(h.anywhere(), request{method: "PUT", path: at.RequestURI(), host: at.Host, body: resultOf(l.JobID, idx)})
-	return got.code == ""
-}
-
 // resultOf is what a result holds.
 func resultOf(job string, idx int) []byte { return fmt.Appendf(nil, "%s/%d\n", job, idx) }
 
 // callback reports one item the old way: with its lease or without, once or fifty times at once.
-func (h *hand) callback(u *user, l *client.Grant, idx int, leased bool) {
-	r := h.ends()
-	r.Idx = idx
-	o := judge.Op{Kind: judge.Callback, Client: h.client, Job: l.JobID, Results: []judge.Result{r}}
-	path := "/jobs/" + l.JobID + "/callback"
+func (a *actor) callback(u *user, l *client.Grant, idx int, leased bool) {
+	o := judge.Op{Kind: judge.Callback, Job: l.JobID}
+	body := a.outcome(&o, idx)
+	body["idempotency_key"] = fmt.Sprintf("%s:%d", l.JobID, idx)
+	r := request{method: "POST", path: "/jobs/" + l.JobID + "/callback", token: a.where.WorkerToken, limit: 6 * time.Second, body: body}
 	if leased {
-		path += "?lease=" + url.QueryEscape(l.LeaseID)
+		r.path += "?lease=" + url.QueryEscape(l.LeaseID)
 	}
-	req := request{
-		method: "POST", path: path, token: h.where.WorkerToken, limit: 6 * time.Second,
-		body: map[string]any{"idx": idx, "status": statusOf(r), "idempotency_key": fmt.Sprintf("%s:%d", l.JobID, idx)},
-	}
-	if h.dice.IntN(50) > 0 {
-		h.persist(u, o, req)
+	if a.dice.IntN(50) > 0 {
+		a.persist(u, o, a.anywhere(), r, 6)
 		return
 	}
 	var all sync.WaitGroup
 	for i := range 50 {
-		all.Go(func() {
-			if u.join() {
-				defer u.exit()
-				h.attempt(u, o, (i+int(l.Fence))%h.places(), req)
-			}
-		})
+		all.Go(func() { a.persist(u, o, i+int(l.Fence), r, 1) })
 	}
 	all.Wait()
 }
 
-// persist sends a word of a worker until it is taken or refused. Each attempt is an operation of its own: what a worker says has
-// no key, it is the item that is final once.
-func (h *hand) persist(u *user, o judge.Op, r request) judge.Op {
-	place := h.anywhere()
-	for try := range 6 {
-		if !u.join() {
-			break
-		}
-		said, got := h.attempt(u, o, (place+try)%h.places(), r)
+// persist sends a word of a worker until it is taken or refused, at most n times. Each attempt is an operation of its own: what a worker
+// says has no key, it is the item that is final once.
+func (a *actor) persist(u *user, o judge.Op, place int, r request, n int) judge.Op {
+	for try := 0; try < n && u.join(); try++ {
+		said := a.do(u, o, (place+try)%a.places(), a.once, r)
 		u.exit()
-		if got.known() && !got.nothing() {
+		if got := (answer{code: said.Code}); got.known() && !got.nothing() {
 			return said
 		}
 		time.Sleep(200 * time.Millisecond)
@@ -662,68 +538,15 @@ func (h *hand) persist(u *user, o judge.Op, r request) judge.Op {
 	return judge.Op{Code: judge.Unknown}
 }
 
-func (h *hand) attempt(u *user, o judge.Op, place int, r request) (judge.Op, answer) {
-	o.Call, o.Node = h.now(), h.at(place).node.ID
-	got := h.once(place, r)
-	if got.code == "" {
-		switch o.Kind {
-		case judge.Report:
-			var in client.Receipt
-			got.into(&in)
-			o.Processed, o.Status = in.Processed, string(in.JobStatus)
-		case judge.Callback:
-			var in struct{ Processed bool }
-			got.into(&in)
-			if in.Processed {
-				o.Processed = 1
-			}
-		}
-	}
-	h.finish(&o, got)
-	u.record(o)
-	return o, got
-}
-
 // grant books credits for the user, or takes some, as an operator.
 func (a *actor) grant(u *user, amount int64) {
-	o := a.begin(judge.Grant)
-	o.Amount = amount
-	ref := fmt.Sprintf("g-%d", a.number())
-	u.mu.Lock()
-	u.refs[ref] = judge.Unknown
-	u.mu.Unlock()
-	got := a.keyed(&o, request{
-		method: "POST", path: "/admin/users/" + u.id + "/credits", token: a.where.AdminToken, body: map[string]any{"amount": amount, "reason": ref},
-	}, a.manner())
-	var me struct{ Credits int64 }
-	got.into(&me)
-	o.Credits = me.Credits
-	a.finish(&o, got)
-	u.mu.Lock()
-	u.refs[ref] = got.code
-	u.mu.Unlock()
-	u.record(o)
+	ref := a.unique()
+	o := a.keyed(u, judge.Op{Kind: judge.Grant, Amount: amount}, a.grantOf(u.id, ref, amount))
+	u.locked(func() { u.refs[ref] = o.Code })
 }
 
 func (a *actor) makeRule(u *user) {
-	o := a.begin(judge.MakeRule)
-	r := request{
-		method: "POST", path: "/rules", token: u.token, key: fmt.Sprintf("c%d-%d", a.Seed, a.number()),
-		body: map[string]any{"name": "mine", "preset_id": "interior", "concepts": rig.White},
-	}
-	got := a.until(a.anywhere(), r, tries)
-	a.settle(u, o, r, got, func(o judge.Op, got answer) {
-		var in client.RuleAnswer
-		got.into(&in)
-		o.Rule = in.Rule.ID
-		a.finish(&o, got)
-		u.mu.Lock()
-		if got.code == "" {
-			u.rules = append(u.rules, o.Rule)
-		}
-		u.mu.Unlock()
-		u.record(o)
-	})
+	a.create(u, judge.Op{Kind: judge.MakeRule}, a.retry, "/rules", map[string]any{"name": "mine", "preset_id": rig.Preset, "concepts": rig.White})
 }
 
 func (a *actor) dropRule(u *user) {
@@ -733,16 +556,7 @@ func (a *actor) dropRule(u *user) {
 		id = u.rules[a.dice.IntN(len(u.rules))]
 	}
 	u.mu.Unlock()
-	o := a.begin(judge.DropRule)
-	o.Rule = id
-	got := a.keyed(&o, request{method: "DELETE", path: "/rules/" + id, token: u.token}, a.manner())
-	a.finish(&o, got)
-	if got.code == "" {
-		u.mu.Lock()
-		u.rules = slices.DeleteFunc(u.rules, func(r string) bool { return r == id })
-		u.mu.Unlock()
-	}
-	u.record(o)
+	a.keyed(u, judge.Op{Kind: judge.DropRule, Rule: id}, request{method: "DELETE", path: "/rules/" + id, token: u.token})
 }
 
 // advance takes one of the user's jobs a step on, or opens one.
@@ -751,7 +565,7 @@ func (a *actor) advance(u *user) {
 	var at *job
 	for _, j := range u.jobs {
 		if j.stage < 2 && (at == nil || a.dice.IntN(2) == 0) {
-			at = j
+			at = new(*j) // as it is under the lock
 		}
 	}
 	u.mu.Unlock()
@@ -766,7 +580,7 @@ func (a *actor) advance(u *user) {
 		a.command(u, at, judge.Cancel)
 	case at.stage == 1:
 		a.command(u, at, judge.Execute)
-	case at.inputs < at.items:
+	case at.inputs < len(at.urls):
 		a.upload(u, at)
 	default:
 		a.command(u, at, judge.Confirm)
@@ -775,124 +589,52 @@ func (a *actor) advance(u *user) {
 
 // openJob opens a job.
 func (a *actor) openJob(u *user) {
-	o := a.begin(judge.Create)
-	o.Amount = int64(1 + a.dice.IntN(3))
+	items, send := int64(1+a.dice.IntN(3)), a.retry
 	if a.dice.IntN(40) == 0 {
-		o.Amount = 1000 // more than any plan allows
+		items = 1000 // more than any plan allows
 	}
-	r := request{
-		method: "POST", path: "/jobs", token: u.token, key: fmt.Sprintf("c%d-%d", a.Seed, a.number()),
-		body: map[string]any{"preset": "interior", "item_count": o.Amount},
-	}
-	var got answer
 	if a.dice.IntN(8) == 0 {
-		got = a.twice(a.anywhere(), r)
-	} else {
-		got = a.until(a.anywhere(), r, tries)
+		send = a.twice
 	}
-	a.settle(u, o, r, got, func(o judge.Op, got answer) {
-		var in client.Ticket
-		got.into(&in)
-		o.Job = in.JobID
-		a.finish(&o, got)
-		if got.code == "" {
-			u.mu.Lock()
-			u.jobs = append(u.jobs, &job{id: in.JobID, items: int(o.Amount), urls: in.PresignedURLs})
-			u.mu.Unlock()
-			u.saw(got, o)
-		}
-		u.record(o)
-	})
+	a.create(u, judge.Op{Kind: judge.Create, Amount: items}, send, "/jobs", map[string]any{"preset": rig.Preset, "item_count": items})
 }
 
 // upload puts the next of a job's pictures to where its URL was signed for, at any node.
 func (a *actor) upload(u *user, j *job) {
-	u.mu.Lock()
-	to := j.urls[min(j.inputs, len(j.urls)-1)]
-	u.mu.Unlock()
-	at, err := url.Parse(to.URL)
-	if err != nil {
-		a.verdicts.violate(ruleCodes, "job %s has the URL %q", j.id, to.URL)
-		return
-	}
-	o := a.begin(judge.Upload)
-	o.Job, o.Idx = j.id, to.Idx
-	place := a.anywhere()
-	o.Node = a.at(place).node.ID
-	got := a.once(place, request{
-		method: "PUT", path: at.RequestURI(), host: at.Host, body: binary.BigEndian.AppendUint64([]byte(rig.Pixel), uint64(a.number())),
-	})
-	a.finish(&o, got)
-	u.mu.Lock()
-	if got.code == "" && j.inputs == to.Idx {
-		j.inputs++
-	}
-	u.mu.Unlock()
-	u.record(o)
+	to, place := j.urls[j.inputs], a.anywhere()
+	o := judge.Op{Kind: judge.Upload, Client: a.client, Node: a.at(place).ID, Call: a.now(), Job: j.id, Idx: to.Idx}
+	a.finish(u, o, a.put(place, to.URL, []byte(rig.Pixel+a.unique())))
 }
 
 // command is what a user does to a job.
 func (a *actor) command(u *user, j *job, kind judge.Kind) {
-	path, body, stage := "confirm-upload", any(nil), 1
+	r := request{method: "POST", path: "/jobs/" + j.id + "/" + string(kind), token: u.token}
 	switch kind {
+	case judge.Confirm:
+		r.path += "-upload"
 	case judge.Execute:
-		path, body, stage = "execute", map[string]any{"concepts": rig.White}, 2
-	case judge.Cancel:
-		path, stage = "cancel", 3
+		r.body = map[string]any{"concepts": rig.White}
 	}
-	o := a.begin(kind)
-	o.Job = j.id
-	got := a.keyed(&o, request{method: "POST", path: "/jobs/" + j.id + "/" + path, token: u.token, body: body}, a.manner())
-	a.finish(&o, got)
-	u.mu.Lock()
-	if got.code == "" {
-		j.stage = max(j.stage, stage)
-	} else if got.code == "JOB_INVALID_TRANSITION" { // somebody was quicker
-		j.stage = max(j.stage, stage-1, 1)
-		if kind != judge.Confirm {
-			j.stage = 2
-		}
-	}
-	u.mu.Unlock()
-	u.record(o)
-}
-
-// how a request is sent.
-type manner int
-
-const (
-	persistently manner = iota // again, at other nodes, until somebody knows or some tries are over
-	singly                     // once, and whatever comes of it is all that is known
-	doubly                     // to two nodes at the same time, under one key
-)
-
-// manner is mostly persistent, as clients are told to be.
-func (a *actor) manner() manner {
-	switch n := a.dice.IntN(20); {
-	case n == 0:
-		return singly
-	case n < 3:
-		return doubly
-	}
-	return persistently
+	a.keyed(u, judge.Op{Kind: kind, Job: j.id}, r)
 }
 
 // tries is how often a request is sent until its outcome is left open.
 const tries = 5
 
-// keyed sends a request that has an Idempotency-Key, and records what is known of its outcome.
-func (a *actor) keyed(o *judge.Op, r request, how manner) answer {
-	r.key = fmt.Sprintf("c%d-%d", a.Seed, a.number())
-	place := a.anywhere()
-	o.Node = a.at(place).node.ID
-	switch how {
-	case singly:
-		return a.once(place, r)
-	case doubly:
-		return a.twice(place, r)
+// keyed does an operation under an Idempotency-Key: mostly with retries, as clients are told to, at times once only, or at two nodes at once.
+func (a *actor) keyed(u *user, o judge.Op, r request) judge.Op {
+	r.key = a.unique()
+	send := a.retry
+	switch n := a.dice.IntN(20); {
+	case n == 0:
+		send = a.once
+	case n < 3:
+		send = a.twice
 	}
-	return a.until(place, r, tries)
+	return a.do(u, o, a.anywhere(), send, r)
 }
+
+func (x *campaign) retry(place int, r request) answer { return x.until(place, r, tries) }
 
 // until sends a request again until its outcome is known, at most n times. After an attempt that nobody knows of, an answer
 // about the moment says nothing of what that attempt may still do.
@@ -921,11 +663,10 @@ func (a *actor) twice(place int, r request) answer {
 	go func() { other <- a.once((place+1)%a.places(), r) }()
 	first := a.once(place, r)
 	second := <-other
-	a.verdicts.passed(ruleOnce)
-	both := []answer{first, second}
-	sure := slices.DeleteFunc(slices.Clone(both), func(g answer) bool { return !g.known() || g.passing() })
+	a.passed(ruleOnce)
+	sure := slices.DeleteFunc([]answer{first, second}, func(g answer) bool { return !g.known() || g.passing() })
 	if len(sure) == 2 && (sure[0].code != sure[1].code || !same(sure[0], sure[1])) {
-		a.verdicts.violate(ruleOnce, "%s %s under key %s: %s %s at one node, %s %s at the other", r.method, r.path, r.key,
+		a.violate(ruleOnce, "%s %s under key %s: %s %s at one node, %s %s at the other", r.method, r.path, r.key,
 			sure[0].code, sure[0].data, sure[1].code, sure[1].data)
 	}
 	switch {
@@ -937,42 +678,44 @@ func (a *actor) twice(place int, r request) answer {
 	return answer{code: judge.Unknown}
 }
 
+// effect is what an acknowledgement says was made.
+type effect struct {
+	JobID   string `json:"job_id"`
+	Credits int64
+	Rule    struct{ ID string }
+}
+
 // same says whether two acknowledgements are of one effect.
 func same(a, b answer) bool {
-	type named struct {
-		JobID   string `json:"job_id"`
-		Credits *int64
-		Rule    struct{ ID string }
-	}
-	if a.code != "" {
-		return true
-	}
-	x, _ := decode[named](a.data)
-	y, _ := decode[named](b.data)
-	return x.JobID == y.JobID && x.Rule.ID == y.Rule.ID && (x.Credits == nil) == (y.Credits == nil) && (x.Credits == nil || *x.Credits == *y.Credits)
+	x, y := effect{Credits: -1}, effect{Credits: -1} // none is not 0
+	a.into(&x)
+	b.into(&y)
+	return x == y
 }
 
 // late is for how long an attempt that nobody heard of may still be on its way: nodes give up after 10 s, and faults hold them up.
 const late = 45 * time.Second
 
-// settle keeps an operation that makes something whose name only its answer tells: while it is unknown the history cannot be
+// create does an operation that makes something whose name only its answer tells: while that is unknown the history cannot be
 // judged, so the auditor asks again, under the same key, until it is known.
-func (a *actor) settle(u *user, o judge.Op, r request, got answer, done func(judge.Op, answer)) {
-	if got.known() {
-		done(o, got)
+func (a *actor) create(u *user, o judge.Op, send func(int, request) answer, path string, body any) {
+	r, place := request{method: "POST", path: path, token: u.token, key: a.unique(), body: body}, a.anywhere()
+	o.Client, o.Call = a.client, a.now()
+	if got := send(place, r); got.known() {
+		a.finish(u, o, got)
 		return
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	place, past := a.client, time.Now().Add(late)
+	past := time.Now().Add(late)
 	u.unknown++
-	u.unresolved = append(u.unresolved, func(context.Context) bool {
-		got := a.once(place%a.places(), r)
+	u.unresolved = append(u.unresolved, func() bool {
 		place++
+		got := a.once(place%a.places(), r)
 		if !got.known() || got.passing() && time.Now().Before(past) {
 			return false
 		}
-		done(o, got)
+		a.finish(u, o, got)
 		return true
 	})
 }
@@ -1002,8 +745,9 @@ type answer struct {
 	code   string
 	status int // 0: no answer
 	data   json.RawMessage
-	index  string // X-Stoker-Index
-	err    error  // why there is no answer
+	index  string    // X-Stoker-Index
+	at     time.Time // by the node's clock
+	err    error     // why there is no answer
 }
 
 func (a answer) known() bool { return a.code != judge.Unknown }
@@ -1024,15 +768,28 @@ func (a answer) passing() bool {
 
 // once sends a request to a node, once.
 func (x *campaign) once(place int, r request) answer {
-	return x.send("http://"+x.at(place).node.HTTP, place, r)
+	return x.send("http://"+x.at(place).HTTP, place, r)
+}
+
+// direct sends it to the node's own port, past the switchboard.
+func (x *campaign) direct(place int, limit time.Duration, r request) answer {
+	r.limit = limit
+	return x.send("http://"+x.at(place).direct, place, r)
+}
+
+// put uploads at a node, whichever one the URL was signed for.
+func (x *campaign) put(place int, presigned string, body []byte) answer {
+	at, err := url.Parse(presigned)
+	if err != nil {
+		x.violate(ruleCodes, "a node has signed the URL %q", presigned)
+		return answer{code: judge.Unknown, err: err}
+	}
+	return x.once(place, request{method: "PUT", path: at.RequestURI(), host: at.Host, body: body})
 }
 
 // send is once for a certain address of the node.
 func (x *campaign) send(base string, place int, r request) answer {
-	if r.limit == 0 {
-		r.limit = attemptLimit
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), r.limit)
+	ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(r.limit, attemptLimit))
 	defer cancel()
 	req, err := r.build(ctx, base)
 	if err != nil {
@@ -1049,30 +806,25 @@ func (x *campaign) send(base string, place int, r request) answer {
 	}
 	a := answer{status: res.StatusCode, index: res.Header.Get("X-Stoker-Index")}
 	a.read(text)
-	x.answers.Add(1)
+	x.passed(ruleCodes)
 	switch {
 	case a.code == "DIVERGED":
-		x.verdicts.violate(ruleReplicas, "a node refuses to spend: %s", text)
+		x.violate(ruleReplicas, "a node refuses to spend: %s", text)
 	case a.status == http.StatusInternalServerError && int(x.sick.Load()) != place+1: // whose disk fails may say so
-		x.verdicts.violate(ruleCodes, "%s %s was answered at %s: %.300s", r.method, r.path, x.at(place).node.ID, text)
+		x.violate(ruleCodes, "%s %s was answered at %s: %.300s", r.method, r.path, x.at(place).ID, text)
 	}
 	return a
 }
 
 func (r request) build(ctx context.Context, node string) (*http.Request, error) {
-	var body io.Reader
-	switch b := r.body.(type) {
-	case nil:
-	case []byte:
-		body = bytes.NewReader(b)
-	default:
-		text, err := json.Marshal(b)
-		if err != nil {
+	body, raw := r.body.([]byte)
+	if !raw && r.body != nil {
+		var err error
+		if body, err = json.Marshal(r.body); err != nil {
 			return nil, err
 		}
-		body = bytes.NewReader(text)
 	}
-	req, err := http.NewRequestWithContext(ctx, r.method, node+r.path, body)
+	req, err := http.NewRequestWithContext(ctx, r.method, node+r.path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
@@ -1094,10 +846,11 @@ func (a *answer) read(text []byte) {
 	var envelope struct {
 		Data  json.RawMessage
 		Error struct{ Code string }
+		Meta  struct{ Timestamp time.Time }
 	}
 	var s3 struct{ Code string }
 	if json.Unmarshal(text, &envelope) == nil {
-		a.data, a.code = envelope.Data, envelope.Error.Code
+		a.data, a.code, a.at = envelope.Data, envelope.Error.Code, envelope.Meta.Timestamp
 	} else if xml.Unmarshal(text, &s3) == nil {
 		a.code = s3.Code
 	}
@@ -1114,4 +867,11 @@ func (a *answer) into(out any) {
 	if a.code == "" && json.Unmarshal(a.data, out) != nil {
 		a.code = judge.Unknown
 	}
+}
+
+// credits returns the balance that an acknowledgement names.
+func (a answer) credits() (int64, bool) {
+	var in effect
+	a.into(&in)
+	return in.Credits, a.code == ""
 }

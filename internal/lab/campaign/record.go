@@ -3,8 +3,8 @@ package campaign
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -21,7 +21,7 @@ import (
 
 	"github.com/akfldk1028/stoker/internal/lab/judge"
 	"github.com/akfldk1028/stoker/internal/lab/report"
-	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Record is all that a report is made of. It is kept beside it.
@@ -78,57 +78,191 @@ type Check struct {
 	Times, Violated int
 }
 
-// record makes one of a campaign, as it is now.
-func (x *campaign) record() *Record {
-	v, t := x.verdicts, x.tally
-	r := &Record{
-		CommandLine: x.commandLine(), Seed: x.Seed, Began: time.Now().Add(-time.Since(x.began)).UTC().Round(time.Second),
-		Planned: x.For, Lasted: cmp.Or(x.ended, time.Since(x.began)), Finished: x.finished.Load(), Versions: x.versions(), Cores: runtime.NumCPU(),
+// recorder keeps the record while a campaign runs, and shows its progress.
+type recorder struct {
+	began time.Time
+	fail  context.CancelCauseFunc // ends the campaign
+
+	line  sync.Mutex // of the output
+	out   io.Writer
+	erase string // the line of a terminal; empty elsewhere
+
+	mu      sync.Mutex
+	rec     Record
+	broken  []string          // the first violation of each rule
+	skipped map[string]string // why faults could not strike, by kind
+	took    []float64         // ms, of operations that were answered
+	codes   map[judge.Kind]map[string]int
+	last    int64 // when an operation was acknowledged last
+}
+
+func newRecorder(out io.Writer) *recorder {
+	r := &recorder{began: time.Now(), fail: func(error) {}, out: out, skipped: map[string]string{}, codes: map[judge.Kind]map[string]int{}}
+	if term.IsTerminal(int(os.Stdout.Fd())) {
+		r.erase = "\r\x1b[K"
 	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	x.fleet.mu.Lock()
-	for _, names := range x.names {
-		r.Seats = append(r.Seats, slices.Clone(names))
-	}
-	x.fleet.mu.Unlock()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	r.Events, r.Total = slices.Clone(x.events), t.total
-	r.Histories, r.Judged, r.Undecided, r.Longest, r.Hardest = v.histories, v.operations, v.undecided, v.longest, v.slowest
-	for _, f := range x.kinds {
-		missing := x.skipped[f.name]
-		if missing == "" && !slices.ContainsFunc(x.events, func(e event) bool { return e.Kind == f.name }) && x.unfit[f.name] != "" {
-			missing = "NOT RUN: " + x.unfit[f.name]
-		}
-		r.Kinds = append(r.Kinds, Kind{f.name, f.about, f.family, missing})
-	}
-	for _, kind := range t.kinds() {
-		ok, unknown, refused := outcomes(t.codes[kind])
-		r.Operations = append(r.Operations, Operation{kind, ok, unknown, refused})
-	}
-	took := slices.Sorted(slices.Values(t.took))
-	r.P50, r.P99, r.Slowest = float64(report.Within(took, 50)), float64(report.Within(took, 99)), float64(report.Within(took, 100))
-	r.Gaps = slices.Clone(t.gaps)
-	sort.Slice(r.Gaps, func(i, j int) bool { return r.Gaps[i].Length > r.Gaps[j].Length })
-	r.Gaps = r.Gaps[:min(len(r.Gaps), 10)]
-	x.stalls.mu.Lock()
-	r.Stalls = slices.Clone(x.stalls.all)
-	x.stalls.mu.Unlock()
-	v.counts[ruleCodes] = int(x.answers.Load())
 	for _, rule := range rules {
-		r.Checks = append(r.Checks, Check{rule, v.counts[rule], v.number(rule)})
-	}
-	for _, bad := range v.violations {
-		r.Violations = append(r.Violations, bad.rule+": "+bad.what)
+		r.rec.Checks = append(r.rec.Checks, Check{Rule: rule})
 	}
 	return r
+}
+
+// update calls f under the lock.
+func (r *recorder) update(f func(*Record)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f(&r.rec)
+}
+
+// rule returns the counts of a rule. The caller holds the lock.
+func (r *recorder) rule(name string) *Check { return &r.rec.Checks[slices.Index(rules, name)] }
+
+// passed counts something that was looked at.
+func (r *recorder) passed(rule string) { r.update(func(*Record) { r.rule(rule).Times++ }) }
+
+// check counts a look, and what was found if it was not as it should be.
+func (r *recorder) check(rule string, holds bool, format string, args ...any) {
+	r.passed(rule)
+	if !holds {
+		r.violate(rule, format, args...)
+	}
+}
+
+// violate ends the campaign: what comes after a violation says nothing.
+func (r *recorder) violate(rule, format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	what := rule + ": " + fmt.Sprintf(format, args...)
+	if r.rule(rule).Violated++; r.rule(rule).Violated == 1 {
+		r.broken = append(r.broken, what)
+	}
+	if r.rec.Violations = append(r.rec.Violations, what); len(r.rec.Violations) <= 20 {
+		r.say("VIOLATED: %s", what)
+	}
+	r.fail(errViolated)
+}
+
+func (r *recorder) violated() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.broken) > 0
+}
+
+// skip notes why a fault could not strike, and says so unless it has before.
+func (r *recorder) skip(kind, why string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.skipped[kind] != why {
+		r.skipped[kind] = why
+		r.say("%s: %s", kind, why)
+	}
+}
+
+// gapFrom is the shortest time without an acknowledgement that is told.
+const gapFrom = 300 * time.Millisecond
+
+// count takes an operation that has returned.
+func (r *recorder) count(o *judge.Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.codes[o.Kind] == nil {
+		r.codes[o.Kind] = map[string]int{}
+	}
+	r.codes[o.Kind][o.Code]++
+	if o.Kind == judge.Die {
+		return
+	}
+	r.rec.Total++
+	switch o.Code {
+	case "":
+		if gap := time.Duration(o.Return - r.last); r.last > 0 && gap > gapFrom {
+			r.rec.Gaps = append(r.rec.Gaps, Gap{time.Duration(r.last), gap})
+		}
+		r.last = max(r.last, o.Return)
+	case judge.Unknown:
+		return
+	}
+	if took := time.Duration(o.Return - o.Call); o.Kind != judge.Lease && took < tries*attemptLimit { // not one that is parked, nor what an auditor learned later
+		r.took = append(r.took, report.Millis(took))
+	}
+}
+
+// lived is how long the campaign lasts, without stalls.
+func (r *recorder) lived() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	d := time.Since(r.began)
+	for _, stall := range r.rec.Stalls {
+		d -= stall.Length
+	}
+	return d
+}
+
+func (r *recorder) say(format string, args ...any) {
+	r.print(" " + fmt.Sprintf(format, args...) + "\n")
+}
+
+func (r *recorder) print(text string) {
+	r.line.Lock()
+	defer r.line.Unlock()
+	fmt.Fprintf(r.out, "%s%6s %s", r.erase, time.Since(r.began).Round(time.Second), text)
+}
+
+// tell shows how far it is: one line that is written over on a terminal, a line now and then elsewhere.
+func (r *recorder) tell(ctx context.Context, planned time.Duration) {
+	every, end := time.Second, ""
+	if r.erase == "" {
+		every, end = 15*time.Second, "\n"
+	}
+	for was := 0; local.Pause(ctx, every) == nil; {
+		var now Record
+		r.update(func(rec *Record) { now = *rec })
+		r.print(fmt.Sprintf("of %s  %d operations, %.0f/s, %d judged  %d faults  %d violations%s",
+			planned, now.Total, float64(now.Total-was)/every.Seconds(), now.Judged, len(now.Events), len(now.Violations), end))
+		was = now.Total
+	}
+}
+
+// record makes one of a campaign, as it is now.
+func (x *campaign) record() *Record {
+	versions, seats := x.versions(), x.history()
+	x.recorder.mu.Lock()
+	defer x.recorder.mu.Unlock()
+	r := x.rec
+	r.CommandLine, r.Seed, r.Versions, r.Cores, r.Seats = x.commandLine(), x.Seed, versions, runtime.NumCPU(), seats
+	r.Began, r.Planned, r.Lasted = x.began.UTC().Round(time.Second), x.For, cmp.Or(r.Lasted, time.Since(x.began))
+	r.Checks, r.Gaps = slices.Clone(r.Checks), slices.Clone(r.Gaps) // the other lists only grow
+	sort.Slice(r.Gaps, func(i, j int) bool { return r.Gaps[i].Length > r.Gaps[j].Length })
+	r.Gaps = r.Gaps[:min(len(r.Gaps), 10)]
+	for _, f := range x.kinds {
+		k := Kind{Name: f.name, About: f.about, Family: f.family}
+		if !slices.ContainsFunc(r.Events, func(e event) bool { return e.Kind == f.name }) {
+			k.Missing = x.skipped[f.name]
+		}
+		r.Kinds = append(r.Kinds, k)
+	}
+	for _, kind := range slices.Sorted(maps.Keys(x.codes)) {
+		codes := x.codes[kind]
+		r.Operations = append(r.Operations, Operation{kind, codes[""], codes[judge.Unknown], refusals(codes, "%s %d")})
+	}
+	r.P50, r.P99, r.Slowest = report.Percentile(x.took, 50), report.Percentile(x.took, 99), report.Percentile(x.took, 100)
+	return &r
+}
+
+// refusals formats the codes of refusals with their counts, the most frequent first.
+func refusals(counts map[string]int, format string) (said []string) {
+	for _, code := range slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], cmp.Compare(a, b)) }) {
+		if code != "" && code != judge.Unknown {
+			said = append(said, fmt.Sprintf(format, code, counts[code]))
+		}
+	}
+	return said
 }
 
 // versions are what ran.
 func (x *campaign) versions() []string {
 	out := []string{runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH}
-	for _, ask := range []*exec.Cmd{exec.Command(x.binary, "version"), exec.Command("strace", "--version")} {
+	for _, ask := range []*exec.Cmd{exec.Command(x.binary, "version"), exec.Command("strace", "--version"), exec.Command("uname", "-sr")} {
 		if text, err := ask.Output(); err == nil {
 			line, _, _ := strings.Cut(string(text), "\n")
 			out = append(out, line)
@@ -141,9 +275,6 @@ func (x *campaign) versions() []string {
 			}
 		}
 	}
-	if text, err := exec.Command("uname", "-sr").Output(); err == nil {
-		out = append(out, strings.TrimSpace(string(text)))
-	}
 	return out
 }
 
@@ -152,7 +283,7 @@ const recordName = "campaign-run.json"
 
 // publishing writes the report as it is, every minute, so that a long campaign can be looked at while it runs.
 func (x *campaign) publishing(ctx context.Context) {
-	for x.Out != "" && rig.Pause(ctx, time.Minute) == nil {
+	for x.Out != "" && local.Pause(ctx, time.Minute) == nil {
 		if err := x.record().publish(x.Out); err != nil {
 			x.say("the report could not be written: %v", err)
 		}
@@ -161,133 +292,19 @@ func (x *campaign) publishing(ctx context.Context) {
 
 // publish writes the report and what it is made of into a folder.
 func (r *Record) publish(dir string) error {
-	raw, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
 	if err := r.report().Save(dir, "campaign-report.md"); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, recordName), raw, 0o644)
+	return report.SaveJSON(filepath.Join(dir, recordName), r)
 }
 
 // redraw makes the report anew of what a campaign left in a folder.
 func redraw(dir string) error {
-	raw, err := os.ReadFile(filepath.Join(dir, recordName))
-	if err != nil {
+	var r Record
+	if err := report.LoadJSON(filepath.Join(dir, recordName), &r); err != nil {
 		return fmt.Errorf("campaign --redraw: %w", err)
 	}
-	var r Record
-	if err := json.Unmarshal(raw, &r); err != nil {
-		return fmt.Errorf("campaign --redraw: %s: %w", recordName, err)
-	}
 	return r.publish(dir)
-}
-
-// tally counts operations.
-type tally struct {
-	line     sync.Mutex // of the output
-	terminal bool
-
-	mu     sync.Mutex
-	took   []float32 // ms, of those that were answered
-	codes  map[judge.Kind]map[string]int
-	total  int
-	faults int
-	last   int64 // when an operation was acknowledged last
-	gaps   []Gap // worth telling
-}
-
-// gapFrom is the shortest time without an acknowledgement that is told.
-const gapFrom = 300 * time.Millisecond
-
-func newTally() *tally {
-	return &tally{codes: map[judge.Kind]map[string]int{}, terminal: term.IsTerminal(int(os.Stdout.Fd()))}
-}
-
-// plain is how much of a line's beginning is for terminals only.
-func (t *tally) plain() int {
-	if t.terminal {
-		return 0
-	}
-	return len("\r\x1b[K")
-}
-
-// count takes an operation that has returned.
-func (t *tally) count(o *judge.Op) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.codes[o.Kind] == nil {
-		t.codes[o.Kind] = map[string]int{}
-	}
-	t.codes[o.Kind][o.Code]++
-	if o.Kind == judge.Die {
-		return
-	}
-	t.total++
-	switch o.Code {
-	case "":
-		if gap := time.Duration(o.Return - t.last); t.last > 0 && gap > gapFrom {
-			t.gaps = append(t.gaps, Gap{time.Duration(t.last), gap})
-		}
-		t.last = max(t.last, o.Return)
-	case judge.Unknown:
-		return
-	}
-	if took := time.Duration(o.Return - o.Call); o.Kind != judge.Lease && took < tries*attemptLimit { // not one that is parked, nor what an auditor learned later
-		t.took = append(t.took, float32(took)/1e6)
-	}
-}
-
-// kinds are the operations, by name.
-func (t *tally) kinds() []judge.Kind { return slices.Sorted(maps.Keys(t.codes)) }
-
-// outcomes are counts by code, acknowledged and unknown first.
-func outcomes(codes map[string]int) (ok, unknown int, refused []string) {
-	for _, code := range slices.SortedFunc(maps.Keys(codes), func(a, b string) int { return cmp.Or(cmp.Compare(codes[b], codes[a]), cmp.Compare(a, b)) }) {
-		switch code {
-		case "":
-			ok = codes[code]
-		case judge.Unknown:
-			unknown = codes[code]
-		default:
-			refused = append(refused, fmt.Sprintf("%s %d", code, codes[code]))
-		}
-	}
-	return ok, unknown, refused
-}
-
-// tell shows how far it is: one line that is written over on a terminal, a line now and then elsewhere.
-func (x *campaign) tell(ctx context.Context) {
-	every := time.Second
-	if !x.tally.terminal {
-		every = 15 * time.Second
-	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for was := 0; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		x.tally.mu.Lock()
-		ops, faults := x.tally.total, x.tally.faults
-		x.tally.mu.Unlock()
-		x.verdicts.mu.Lock()
-		checked, bad := x.verdicts.operations, len(x.verdicts.violations)
-		x.verdicts.mu.Unlock()
-		text := fmt.Sprintf("%6s of %s  %d operations, %.0f/s, %d judged  %d faults  %d violations",
-			time.Since(x.began).Round(time.Second), x.For, ops, float64(ops-was)/every.Seconds(), checked, faults, bad)
-		was = ops
-		x.tally.line.Lock()
-		if x.tally.terminal {
-			fmt.Fprintf(x.out, "\r\x1b[K%s", text)
-		} else {
-			fmt.Fprintln(x.out, text)
-		}
-		x.tally.line.Unlock()
-	}
 }
 
 // report tells in Markdown what was done and what was found.
@@ -305,8 +322,11 @@ func (r *Record) report() *report.Report {
 		verdict = "UNFINISHED, what is there at the end has not been looked at; so far " + verdict
 	}
 	out := report.New("A campaign", verdict, r.CommandLine, r.Began, r.Lasted)
-	kinds, faults := r.kinds()
-	out.Linef("%d faults of %d kinds; %s operations (%.0f/s), of which %s, in %s histories, were judged. Seed %d; %s.\n", faults, kinds, report.Thousands(r.Total),
+	struck := map[string][]event{}
+	for _, e := range r.Events {
+		struck[e.Kind] = append(struck[e.Kind], e)
+	}
+	out.Linef("%d faults of %d kinds; %s operations (%.0f/s), of which %s, in %s histories, were judged. Seed %d; %s.\n", len(r.Events), len(struck), report.Thousands(r.Total),
 		float64(r.Total)/max(r.Lasted.Seconds(), 1), report.Thousands(r.Judged), report.Thousands(r.Histories), r.Seed, strings.Join(r.Versions, ", "))
 	for _, what := range r.Violations {
 		out.Linef("- VIOLATED: %s", what)
@@ -322,35 +342,24 @@ func (r *Record) report() *report.Report {
 		out.Row(c.Rule, c.Times, verdict)
 	}
 	out.Linef("\nThe longest history had %d operations, the hardest took %s to be decided.\n", r.Longest, r.Hardest.Round(time.Millisecond))
-	r.writeFaults(out)
+	r.writeFaults(out, struck)
 	r.writeOperations(out)
 	return out
 }
 
-// kinds counts the faults that struck, and of how many kinds they were.
-func (r *Record) kinds() (kinds, faults int) {
-	struck := map[string]bool{}
-	for _, e := range r.Events {
-		struck[e.Kind] = true
-	}
-	return len(struck), len(r.Events)
-}
-
-func (r *Record) writeFaults(out *report.Report) {
+func (r *Record) writeFaults(out *report.Report, struck map[string][]event) {
 	out.Linef("## Faults\n\nTimes are of the longest: how long the fault lasted, and how long it took from its end until all nodes served and had acknowledged a write.\n")
 	out.Table("fault", "of", "#struck", "#lasted, s", "#then, s", "what")
 	for _, k := range r.Kinds {
-		n, lasted, whole := 0, time.Duration(0), time.Duration(0)
-		for _, e := range r.Events {
-			if e.Kind == k.Name {
-				n, lasted, whole = n+1, max(lasted, e.Mended-e.Began), max(whole, e.Whole-e.Mended)
-			}
+		var lasted, whole time.Duration
+		for _, e := range struck[k.Name] {
+			lasted, whole = max(lasted, e.Mended-e.Began), max(whole, e.Whole-e.Mended)
 		}
 		about := k.About
 		if k.Missing != "" {
 			about += "; **" + k.Missing + "**"
 		}
-		out.Row(k.Name, k.Family, n, tenth(lasted), tenth(whole), about)
+		out.Row(k.Name, k.Family, len(struck[k.Name]), tenth(lasted), tenth(whole), about)
 	}
 	out.Linef("")
 }

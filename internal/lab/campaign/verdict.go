@@ -2,21 +2,25 @@ package campaign
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
+	"math"
+	"path/filepath"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/lab/judge"
+	"github.com/akfldk1028/stoker/internal/lab/report"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // The rules, in the order of the report.
@@ -48,97 +52,6 @@ var rules = []string{
 	ruleClock, ruleSettings, ruleRoom, rulePurge, ruleWords,
 }
 
-// verdicts is what was looked at and what was found.
-type verdicts struct {
-	said func(string, ...any)
-	fail context.CancelCauseFunc
-
-	mu         sync.Mutex
-	counts     map[string]int
-	violations []violation
-	histories  int
-	operations int // in histories that were decided
-	undecided  int
-	longest    int           // history
-	slowest    time.Duration // to be decided
-}
-
-type violation struct{ rule, what string }
-
-// passed counts something that was looked at.
-func (v *verdicts) passed(rule string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.counts[rule]++
-}
-
-// check counts a look, and what was found if it was not as it should be.
-func (v *verdicts) check(rule string, holds bool, format string, args ...any) {
-	v.passed(rule)
-	if !holds {
-		v.violate(rule, format, args...)
-	}
-}
-
-// violate ends the campaign: what comes after a violation says nothing.
-func (v *verdicts) violate(rule, format string, args ...any) {
-	v.mu.Lock()
-	v.violations = append(v.violations, violation{rule, fmt.Sprintf(format, args...)})
-	n := len(v.violations)
-	v.mu.Unlock()
-	if n <= 20 {
-		v.said("VIOLATED: %s: %s", rule, fmt.Sprintf(format, args...))
-	}
-	if v.fail != nil {
-		v.fail(errViolated)
-	}
-}
-
-func (v *verdicts) any() bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return len(v.violations) > 0
-}
-
-// judged counts a history.
-func (v *verdicts) judged(of judge.Verdict, ops int, took time.Duration) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.counts[ruleLinear]++
-	v.histories++
-	v.operations += ops
-	v.longest, v.slowest = max(v.longest, ops), max(v.slowest, took)
-	if of == judge.Undecided {
-		v.undecided++
-	}
-}
-
-// broken are the rules that were violated, with the first of what violated each.
-func (v *verdicts) broken() (all []string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	first := map[string]string{}
-	for _, x := range v.violations {
-		if first[x.rule] == "" {
-			first[x.rule] = x.what
-		}
-	}
-	for _, rule := range slices.Sorted(maps.Keys(first)) {
-		all = append(all, rule+": "+first[rule])
-	}
-	return all
-}
-
-// number is how often a rule was violated.
-func (v *verdicts) number(rule string) (n int) {
-	for _, x := range v.violations {
-		if x.rule == rule {
-			n++
-		}
-	}
-	return n
-}
-
 // auditTime is how long the books of a user may take to be closed: the cluster may be down for a part of it.
 const auditTime = 4 * time.Minute
 
@@ -146,102 +59,69 @@ const auditTime = 4 * time.Minute
 func (x *campaign) audit(u *user) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), auditTime, errors.New("the books could not be closed in time"))
 	defer cancel()
-	if err := x.closeBooks(ctx, u); err != nil && !x.verdicts.any() {
-		x.verdicts.violate(ruleLive, "user %s: %v", u.id, err)
+	if err := x.newActor().closeBooks(ctx, u); err != nil && !x.violated() {
+		x.violate(ruleLive, "user %s: %v", u.id, err)
 	}
 }
 
-func (x *campaign) closeBooks(ctx context.Context, u *user) error {
-	u.mu.Lock()
-	u.leaving = true
-	u.mu.Unlock()
-	clerk := &actor{campaign: x, client: clients + hands, dice: rand.New(rand.NewPCG(x.Seed, uint64(x.now())))}
-	for !u.idle() {
-		if err := rig.Pause(ctx, 20*time.Millisecond); err != nil {
-			return err
-		}
+func (a *actor) closeBooks(ctx context.Context, u *user) error {
+	if err := u.drain(ctx, &u.leaving); err != nil {
+		return err
 	}
-	for {
-		if err := clerk.wind(ctx, u); err != nil {
-			return err
-		}
-		if clerk.resolve(ctx, u) {
-			break
-		}
-		if err := rig.Pause(ctx, 200*time.Millisecond); err != nil {
-			return fmt.Errorf("a request's outcome is unknown: %w", err)
-		}
+	if err := a.wind(ctx, u); err != nil {
+		return err
 	}
-	u.mu.Lock()
-	u.sealed = true
-	u.mu.Unlock()
-	for !u.idle() { // workers
-		if err := rig.Pause(ctx, 20*time.Millisecond); err != nil {
-			return err
-		}
+	if err := u.drain(ctx, &u.sealed); err != nil { // of workers
+		return err
 	}
-	b, err := x.read(ctx, u, clerk)
+	b, err := a.balance(ctx, u)
 	if err != nil {
 		return err
 	}
-	x.hold(u, b)
-	x.crowd.bury(u, b.remains())
-	return x.fetch(ctx, u, b)
-}
-
-// fetch wants every picture that was counted to be there, and to be of its own item.
-func (x *campaign) fetch(ctx context.Context, u *user, b *books) error {
-	api := x.patient()
-	defer api.Close()
-	for _, r := range u.results {
-		at := slices.IndexFunc(b.whole[r.job].DownloadURLs, func(d client.DownloadURL) bool { return d.Idx == r.idx })
-		if at < 0 {
-			x.verdicts.check(ruleResults, false, "job %s has no result of item %d, which was counted", r.job, r.idx)
-			continue
-		}
-		var made bytes.Buffer
-		_, err := api.Download(ctx, b.whole[r.job].DownloadURLs[at].OutputURL, &made)
-		x.verdicts.check(ruleResults, err == nil && bytes.Equal(made.Bytes(), resultOf(r.job, r.idx)), "the result of %s/%d: %.80q, %v", r.job, r.idx, made.Bytes(), err)
+	u.mu.Lock()
+	h, results := u.history, u.results
+	u.mu.Unlock()
+	for _, o := range deaths(h.Ops, b.steps, a.now()) {
+		a.count(&o)
+		h.Ops = append(h.Ops, o)
+	}
+	a.judging.Go(func() { a.judge(h) })
+	for _, r := range results {
+		a.fetch(ctx, b, r)
 	}
 	return nil
 }
 
-func (u *user) idle() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.busy == 0
+// fetch wants a picture that was counted to be there, and to be of its own item.
+func (x *campaign) fetch(ctx context.Context, b *books, r result) {
+	urls := b.whole[r.job].DownloadURLs
+	at := slices.IndexFunc(urls, func(d client.DownloadURL) bool { return d.Idx == r.idx })
+	if at < 0 {
+		x.check(ruleResults, false, "job %s has no result of item %d, which was counted", r.job, r.idx)
+		return
+	}
+	var made bytes.Buffer
+	_, err := x.patient().Download(ctx, urls[at].OutputURL, &made)
+	x.check(ruleResults, err == nil && bytes.Equal(made.Bytes(), resultOf(r.job, r.idx)), "the result of %s/%d: %.80q, %v", r.job, r.idx, made.Bytes(), err)
 }
 
-// resolve asks for what was made under which name, until it is known, and says whether all is: then there was nothing to ask for,
-// since what was made only now is open.
-func (a *actor) resolve(ctx context.Context, u *user) bool {
-	u.mu.Lock()
-	open := u.unresolved
-	u.unresolved = nil
-	u.mu.Unlock()
-	for _, ask := range open {
-		if !ask(ctx) {
-			u.mu.Lock()
-			u.unresolved = append(u.unresolved, ask)
-			u.mu.Unlock()
-		}
-	}
-	return len(open) == 0
+// drain sets a flag that keeps others out, and waits until nobody is at the user.
+func (u *user) drain(ctx context.Context, closed *bool) error {
+	return local.Until(ctx, 20*time.Millisecond, func() (idle bool, _ error) {
+		u.locked(func() { *closed, idle = true, u.busy == 0 })
+		return idle, nil
+	})
 }
 
 // patience is how long work that is queued may take until its user gives it up.
 const patience = 8 * time.Second
 
-// wind has every job end: those that workers have get some time, the others are canceled.
+// wind has every job end: those that workers have get some time, the others are canceled. Then it asks for what was made under which name,
+// until that is known. No client is at the user.
 func (a *actor) wind(ctx context.Context, u *user) error {
 	began := time.Now()
-	for {
-		o := a.begin(judge.ReadJobs)
-		got := a.until(a.anywhere(), request{method: "GET", path: "/jobs?limit=50", token: u.token}, 20)
-		show(&o, &got)
-		a.finish(&o, got)
-		u.record(o)
-		open := 0
+	return local.Retry(ctx, 200*time.Millisecond, func() error {
+		o, open := a.see(u, judge.ReadJobs, ""), 0
 		for _, j := range o.Jobs {
 			if ranks[j.Status] == ranks["done"] {
 				continue
@@ -251,13 +131,15 @@ func (a *actor) wind(ctx context.Context, u *user) error {
 				a.command(u, &job{id: j.ID}, judge.Cancel)
 			}
 		}
-		if got.code == "" && open == 0 {
+		if o.Code != "" || open > 0 {
+			return fmt.Errorf("%d jobs are open, their list was answered %q", open, o.Code)
+		}
+		if len(u.unresolved) == 0 {
 			return nil
 		}
-		if err := rig.Pause(ctx, 200*time.Millisecond); err != nil {
-			return fmt.Errorf("%d jobs are open: %w", open, err)
-		}
-	}
+		u.unresolved = slices.DeleteFunc(u.unresolved, func(resolve func() bool) bool { return resolve() })
+		return errors.New("a request's outcome is unknown") // or it was made only now, and is open
+	})
 }
 
 // books are what the cluster says of a user at the end.
@@ -269,22 +151,12 @@ type books struct {
 	whole  map[string]client.Job // of some
 }
 
-func (b *books) remains() remains {
-	r := remains{credits: b.me.Credits, jobs: map[string]string{}}
-	for _, j := range b.jobs {
-		r.jobs[j.JobID] = string(j.Status)
-	}
-	return r
-}
-
-// read reads everything, once as recorded operations of the user.
-func (x *campaign) read(ctx context.Context, u *user, clerk *actor) (b *books, err error) {
+// balance reads everything of a user, once as recorded operations, holds it against what its clients know, and retires the user.
+func (a *actor) balance(ctx context.Context, u *user) (b *books, err error) {
 	for _, kind := range []judge.Kind{judge.ReadMe, judge.ReadJobs, judge.ReadRules} {
-		clerk.see(u, kind, nil)
+		a.see(u, kind, "")
 	}
-	api := x.patient()
-	defer api.Close()
-	app := api.App(u.token)
+	app := a.patient().App(u.token)
 	b = &books{steps: map[string][]client.Transition{}, whole: map[string]client.Job{}}
 	if b.me, err = app.Me(ctx); err != nil {
 		return nil, err
@@ -295,7 +167,9 @@ func (x *campaign) read(ctx context.Context, u *user, clerk *actor) (b *books, e
 	if b.jobs, _, err = app.Jobs(ctx, client.JobsQuery{Limit: 50}); err != nil {
 		return nil, err
 	}
+	left := remains{credits: b.me.Credits, jobs: map[string]string{}}
 	for _, j := range b.jobs {
+		left.jobs[j.JobID] = string(j.Status)
 		if b.steps[j.JobID], err = app.History(ctx, j.JobID); err != nil {
 			return nil, err
 		}
@@ -303,6 +177,10 @@ func (x *campaign) read(ctx context.Context, u *user, clerk *actor) (b *books, e
 			return nil, err
 		}
 	}
+	a.sums(u, b)
+	a.items(b)
+	a.crowd.living.Delete(u.id)
+	a.crowd.retired.Store(u.id, left)
 	return b, nil
 }
 
@@ -320,20 +198,6 @@ func ledgerOf(ctx context.Context, app *client.App) (all []client.BillingEvent, 
 	}
 }
 
-// hold holds a user's books against what its clients know.
-func (x *campaign) hold(u *user, b *books) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	end := x.now()
-	x.sums(u, b)
-	x.items(b)
-	for _, o := range deaths(u.history.Ops, b.steps, end) {
-		x.tally.count(&o)
-		u.history.Ops = append(u.history.Ops, o)
-	}
-	x.court.cases <- u.history
-}
-
 // sums hold the ledger against the balance, the jobs and the grants that were acknowledged.
 func (x *campaign) sums(u *user, b *books) {
 	sum, byJob, debits, grants := int64(0), map[string]int64{}, map[string]int{}, map[string]int{}
@@ -349,24 +213,24 @@ func (x *campaign) sums(u *user, b *books) {
 			grants[e.Ref]++
 		}
 	}
-	x.verdicts.check(ruleLedger, sum == b.me.Credits, "user %s: %d credits, and the ledger adds up to %d", u.id, b.me.Credits, sum)
+	x.check(ruleLedger, sum == b.me.Credits, "user %s: %d credits, and the ledger adds up to %d", u.id, b.me.Credits, sum)
 	for _, j := range b.jobs {
-		x.verdicts.check(ruleLedger, byJob[j.JobID] == int64(j.Progress.Done) && debits[j.JobID] == 1,
+		x.check(ruleLedger, byJob[j.JobID] == int64(j.Progress.Done) && debits[j.JobID] == 1,
 			"job %s: %d items done, %d credits paid, debited %d times", j.JobID, j.Progress.Done, byJob[j.JobID], debits[j.JobID])
 	}
 	for ref, code := range u.refs {
 		n := grants[ref]
-		x.verdicts.check(ruleOnce, n <= 1 && (code != "" || n == 1) && (code == "" || code == judge.Unknown || n == 0),
+		x.check(ruleOnce, n <= 1 && (code != "" || n == 1) && (code == "" || code == judge.Unknown || n == 0),
 			"user %s: grant %s was answered %q and is in the ledger %d times", u.id, ref, code, n)
 	}
 	known := map[string]bool{}
 	for _, j := range u.jobs {
 		known[j.id] = true
-		x.verdicts.check(ruleSet, slices.ContainsFunc(b.jobs, func(s client.JobSummary) bool { return s.JobID == j.id }),
+		x.check(ruleSet, slices.ContainsFunc(b.jobs, func(s client.JobSummary) bool { return s.JobID == j.id }),
 			"user %s: job %s was acknowledged and is not there", u.id, j.id)
 	}
 	for _, j := range b.jobs {
-		x.verdicts.check(ruleOnce, known[j.JobID], "user %s: job %s is there and nobody was told", u.id, j.JobID)
+		x.check(ruleOnce, known[j.JobID], "user %s: job %s is there and nobody was told", u.id, j.JobID)
 	}
 }
 
@@ -384,9 +248,9 @@ func (x *campaign) items(b *books) {
 		}
 		j := b.whole[id]
 		for idx := range j.TotalItems {
-			x.verdicts.check(ruleItems, final[idx] == 1, "job %s: item %d became final %d times", id, idx, final[idx])
+			x.check(ruleItems, final[idx] == 1, "job %s: item %d became final %d times", id, idx, final[idx])
 		}
-		x.verdicts.check(ruleItems, ended == 1, "job %s ended %d times", id, ended)
+		x.check(ruleItems, ended == 1, "job %s ended %d times", id, ended)
 	}
 }
 
@@ -419,41 +283,30 @@ const (
 	judgeTime = 2 * time.Minute // that the order of a user's operations may take to be found
 )
 
-// court judges the histories of users whose books are closed, beside everything else.
-type court struct {
-	cases chan judge.History
-	bench sync.WaitGroup
-}
-
-func (c *court) sit(x *campaign) {
-	c.cases = make(chan judge.History, 10_000)
-	for range judges {
-		c.bench.Go(func() {
-			for h := range c.cases {
-				x.judge(h)
-			}
-		})
-	}
-}
-
-// rise returns when all is judged.
-func (c *court) rise() {
-	close(c.cases)
-	c.bench.Wait()
-}
-
+// judge judges the history of a user whose books are closed, and keeps it if it is not as it should be.
 func (x *campaign) judge(h judge.History) {
+	x.judges <- struct{}{}
+	defer func() { <-x.judges }()
 	began := time.Now()
 	verdict := judge.Linearizable(h, judgeTime)
-	x.verdicts.judged(verdict, len(h.Ops), time.Since(began))
+	x.passed(ruleLinear)
+	x.update(func(r *Record) {
+		r.Histories++
+		r.Judged += len(h.Ops)
+		r.Longest, r.Hardest = max(r.Longest, len(h.Ops)), max(r.Hardest, time.Since(began))
+	})
 	if verdict == judge.Sound {
 		return
 	}
-	path := x.journal.write(h)
+	path := filepath.Join(x.dir, "history-"+h.Account.User+".json")
+	if err := report.SaveJSON(path, h); err != nil {
+		path = fmt.Sprintf("(not kept: %v)", err)
+	}
 	if verdict == judge.Violated {
-		x.verdicts.violate(ruleLinear, "user %s: %d operations are %s; they are in %s", h.Account.User, len(h.Ops), verdict, path)
+		x.violate(ruleLinear, "user %s: %d operations are %s; they are in %s", h.Account.User, len(h.Ops), verdict, path)
 		return
 	}
+	x.update(func(r *Record) { r.Undecided++ })
 	x.say("user %s: %d operations are %s; they are in %s", h.Account.User, len(h.Ops), verdict, path)
 }
 
@@ -464,59 +317,47 @@ const drainWithin = 30 * time.Second
 func (x *campaign) quiet(ctx context.Context) error {
 	silence, cancel := context.WithTimeoutCause(ctx, auditTime, errors.New("somebody's request is never answered"))
 	defer cancel()
-	err := x.calm.still(silence)
-	defer x.calm.end()
-	if err != nil {
-		return err
+	x.silenced.Store(true)
+	defer x.silenced.Store(false)
+	if x.active.Acquire(silence, math.MaxInt64) != nil {
+		return context.Cause(silence)
 	}
+	defer x.active.Release(math.MaxInt64)
 	return x.atRest(ctx)
 }
 
 // atRest looks at a cluster that nobody orders from.
 func (x *campaign) atRest(ctx context.Context) error {
 	began := time.Now()
-	for {
-		ready, first, same, err := x.look(ctx)
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return context.Cause(ctx)
-		case err == nil && ready == 0 && same:
-			x.verdicts.passed(ruleDrain)
-			x.verdicts.passed(ruleReplicas)
-			return nil
-		case time.Since(began) > drainWithin && ready > 0:
-			x.verdicts.violate(ruleDrain, "%d items wait after %s", ready, drainWithin)
-			return nil
-		case time.Since(began) > drainWithin:
-			x.verdicts.violate(ruleReplicas, "the nodes were not seen in one state for %s: %v %v", drainWithin, first, err)
-			return nil
+	return local.Until(ctx, 100*time.Millisecond, func() (bool, error) {
+		ready, seen, same, err := x.look(ctx)
+		if (ready > 0 || !same) && time.Since(began) <= drainWithin || ctx.Err() != nil {
+			return false, nil
 		}
-		if err := rig.Pause(ctx, 100*time.Millisecond); err != nil {
-			return err
-		}
-	}
+		x.check(ruleDrain, ready == 0, "%d items wait after %s", ready, drainWithin)
+		x.check(ruleReplicas, same || ready > 0, "the nodes were not seen in one state for %s: %v %v", drainWithin, seen, err)
+		return true, nil
+	})
 }
 
 // look asks each node what it has: how many items are ready, and whether all have the same hash behind the same entry.
 func (x *campaign) look(ctx context.Context) (ready int, all []string, same bool, err error) {
 	same = true
-	var first rig.Status
+	var first client.ClusterStatus
 	for place := range x.places() {
-		asking, cancel := context.WithTimeout(ctx, 2*time.Second)
-		s, err := rig.StatusOf(asking, x.at(place).api)
-		cancel()
+		s, err := rig.StatusOf(ctx, x.at(place).api)
 		if err != nil {
 			return 0, all, false, err
 		}
 		if place == 0 {
 			first = s
 			for _, n := range s.Queue.Ready {
-				ready += n
+				ready += int(n)
 			}
 		}
 		all = append(all, fmt.Sprintf("%s at %d: %s", s.Node, s.HashAt, s.Hash))
 		if s.HashAt == first.HashAt && s.Hash != first.Hash && s.HashAt > 0 {
-			x.verdicts.violate(ruleReplicas, "behind entry %d %s holds %s, and %s %s", s.HashAt, first.Node, first.Hash, s.Node, s.Hash)
+			x.violate(ruleReplicas, "behind entry %d %s holds %s, and %s %s", s.HashAt, first.Node, first.Hash, s.Node, s.Hash)
 		}
 		same = same && s.HashAt == first.HashAt && s.Hash != ""
 	}
@@ -526,74 +367,58 @@ func (x *campaign) look(ctx context.Context) (ready int, all []string, same bool
 // endgame closes the books of all users, and looks at everything that ever was.
 func (x *campaign) endgame(ctx context.Context) error {
 	if err := x.recover(ctx); err != nil {
-		x.verdicts.violate(ruleLive, "at the end: %v", err)
+		x.violate(ruleLive, "at the end: %v", err)
 		return nil
 	}
 	var all errgroup.Group
 	all.SetLimit(6)
-	working := make(chan struct{})
-	for i := range 3 { // somebody has to do the work that is left
-		h := &hand{campaign: x, client: clients + hands + 1 + i, dice: newDice(x.Seed, 5000+i)}
-		go h.until(working)
+	var audited atomic.Bool
+	for range 3 { // somebody has to do the work that is left
+		go func() {
+			for a := x.newActor(); !audited.Load(); {
+				if u, l := a.lease(); u != nil {
+					a.report(u, l)
+				}
+			}
+		}()
 	}
 	for _, u := range x.crowd.rest() {
 		all.Go(func() error { x.audit(u); return nil })
 	}
 	all.Wait()
-	close(working)
-	if x.verdicts.any() {
+	audited.Store(true)
+	if x.violated() {
 		return nil
 	}
 	if err := x.atRest(ctx); err != nil {
 		return err
 	}
-	if err := x.each(func(place int) error { return x.inventory(ctx, place) }); err != nil {
-		return err
-	}
-	x.finished.Store(true)
-	return nil
-}
-
-// until works until it is told to stop.
-func (h *hand) until(stop chan struct{}) {
-	for {
-		select {
-		case <-stop:
-			return
-		default:
-		}
-		if l, _ := h.poll(); l != nil {
-			if u := h.crowd.find(l.UserID); u != nil {
-				h.report(u, l)
-			}
-		}
-	}
+	err := x.each(ctx, x.inventory)
+	x.update(func(r *Record) { r.Finished = err == nil })
+	return err
 }
 
 // inventory holds what a node has against what all users had when they were retired.
 func (x *campaign) inventory(ctx context.Context, place int) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("the inventory takes too long"))
 	defer cancel()
-	o, id := x.at(place).api.Operator(), x.at(place).node.ID
+	o, id := x.at(place).api.Operator(), x.at(place).ID
 	credits, statuses := map[string]int64{}, map[string]string{}
-	err := rows(ctx, o, "SELECT id, credits FROM users", func(r []any) { credits[r[0].(string)] = r[1].(int64) })
-	if err == nil {
-		err = rows(ctx, o, "SELECT job_id, status FROM jobs_log", func(r []any) { statuses[r[0].(string)] = r[1].(string) })
-	}
-	wrong := 0
-	if err == nil {
-		err = rows(ctx, o, "SELECT count(*) FROM (SELECT u.id FROM users u LEFT JOIN (SELECT user_id, sum(amount) AS s FROM billing_events GROUP BY user_id) b ON b.user_id = u.id WHERE u.credits <> coalesce(b.s, 0))",
-			func(r []any) { wrong = int(r[0].(int64)) })
-	}
-	if err != nil {
+	var wrong int64
+	if err := cmp.Or(
+		rows(ctx, o, "SELECT id, credits FROM users", func(r []any) { credits[r[0].(string)] = r[1].(int64) }),
+		rows(ctx, o, "SELECT job_id, status FROM jobs_log", func(r []any) { statuses[r[0].(string)] = r[1].(string) }),
+		rows(ctx, o, "SELECT count(*) FROM (SELECT u.id FROM users u LEFT JOIN (SELECT user_id, sum(amount) AS s FROM billing_events GROUP BY user_id) b ON b.user_id = u.id WHERE u.credits <> coalesce(b.s, 0))",
+			func(r []any) { wrong = r[0].(int64) }),
+	); err != nil {
 		return fmt.Errorf("the inventory of %s: %w", id, err)
 	}
-	x.verdicts.check(ruleLasting, wrong == 0, "at %s %d ledgers do not add up", id, wrong)
-	for _, user := range slices.Sorted(maps.Keys(x.crowd.retired)) {
-		was := x.crowd.retired[user]
-		x.verdicts.check(ruleLasting, credits[user] == was.credits, "user %s had %d credits when it was retired, and has %d at %s", user, was.credits, credits[user], id)
+	x.check(ruleLasting, wrong == 0, "at %s %d ledgers do not add up", id, wrong)
+	for key, value := range x.crowd.retired.Range {
+		user, was := key.(string), value.(remains)
+		x.check(ruleLasting, credits[user] == was.credits, "user %s had %d credits when it was retired, and has %d at %s", user, was.credits, credits[user], id)
 		for job, status := range was.jobs {
-			x.verdicts.check(ruleLasting, statuses[job] == status, "job %s of user %s was %s when its user was retired, and is %q at %s", job, user, status, statuses[job], id)
+			x.check(ruleLasting, statuses[job] == status, "job %s of user %s was %s when its user was retired, and is %q at %s", job, user, status, statuses[job], id)
 		}
 	}
 	return nil

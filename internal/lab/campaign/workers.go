@@ -1,8 +1,8 @@
 package campaign
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"encoding/json"
@@ -40,23 +40,6 @@ const (
 	leaseLife = 10 * time.Second // in a campaign's settings: what a dead worker had is soon another's
 )
 
-var workerFaults = []fault{
-	{"kill-worker", ofWorkers, "kill -9 of a worker on the Go SDK", hasWorkers, func(ctx context.Context, b *blow) error {
-		return b.killWorkers(ctx, b.staff[b.dice.IntN(len(b.staff))])
-	}},
-	{"kill-workers", ofWorkers, "kill -9 of all workers on the Go SDK at once", hasWorkers, func(ctx context.Context, b *blow) error {
-		return b.killWorkers(ctx, b.staff...)
-	}},
-	{"pause-worker", ofWorkers, "SIGSTOP of a worker on the Go SDK for longer than its lease lives, and SIGCONT: others have its work by then", canPauseWorker, func(ctx context.Context, b *blow) error {
-		w := b.staff[b.dice.IntN(len(b.staff))]
-		b.event.Node = w.id
-		if err := w.process.Suspend(); err != nil {
-			return err
-		}
-		return errors.Join(b.hold(ctx, leaseLife+time.Second, leaseLife+4*time.Second), w.process.Resume())
-	}},
-}
-
 func hasWorkers(x *campaign) string {
 	if x.Workers == 0 {
 		return "NOT RUN: there are none with --workers 0"
@@ -64,157 +47,127 @@ func hasWorkers(x *campaign) string {
 	return ""
 }
 
-func canPauseWorker(x *campaign) string {
-	if why := hasWorkers(x); why != "" {
-		return why
-	}
-	return local.CannotSuspend()
-}
+func canPauseWorker(x *campaign) string { return cmp.Or(hasWorkers(x), local.CannotSuspend()) }
 
-// sdkWorker is a worker's place: one process after another in it.
-type sdkWorker struct {
-	id, log string
-	process *local.Process
-}
-
-// prepare gives the cluster the settings of a campaign.
-func (x *campaign) prepare(ctx context.Context) error {
-	operator := x.at(0).api.Operator()
-	now, err := operator.Settings(ctx)
-	if err != nil {
+// hire gives the cluster the settings of a campaign, and starts the workers.
+func (x *campaign) hire(ctx context.Context) error {
+	if err := rig.Configure(ctx, x.patient(), "campaign", func(s *client.Settings) {
+		s.Leases.TTL, s.Presets[sdkPreset] = leaseLife.String(), s.Presets[rig.Preset]
+	}); err != nil {
 		return err
 	}
-	now.Settings.Leases.TTL = leaseLife.String()
-	now.Settings.Presets[sdkPreset] = now.Settings.Presets["interior"]
-	_, err = operator.Deploy(ctx, now.Settings, client.Deployment{Author: "campaign"})
-	return err
-}
-
-// hire starts the workers.
-func (x *campaign) hire() error {
 	for i := range x.Workers {
-		id := fmt.Sprintf("sdk%d", i+1)
-		w := &sdkWorker{id: id, log: filepath.Join(x.logs(), id+".log")}
-		x.staff = append(x.staff, w)
-		if err := x.launch(w); err != nil {
+		w, err := x.launch(fmt.Sprintf("sdk%d", i+1))
+		if err != nil {
 			return err
 		}
+		x.staff = append(x.staff, w)
 	}
 	return nil
 }
 
-func (x *campaign) launch(w *sdkWorker) (err error) {
-	w.process, err = local.Launch(local.Command{Name: "worker " + w.id, Path: x.binary, Log: w.log, Args: []string{
-		"bench", "chaos-worker", "--operator", x.operator(), "--id", w.id, "--spool", filepath.Join(x.dir, "spool", w.id), "--mean", x.orders.mean.String(),
+func (x *campaign) launch(id string) (*local.Process, error) {
+	return local.Launch(local.Command{Name: id, Path: x.binary, Log: x.log(id), Args: []string{
+		"bench", "chaos-worker", "--operator", x.operator(), "--id", id, "--spool", filepath.Join(x.dir, "spool", id), "--mean", x.orders.mean.String(),
 	}})
-	return err
 }
 
 // dismiss ends the workers. It may be called twice.
 func (x *campaign) dismiss() {
 	for _, w := range x.staff {
-		if w.process != nil {
-			w.process.Kill()
-		}
+		w.Kill()
 	}
 }
 
-func (b *blow) killWorkers(ctx context.Context, some ...*sdkWorker) error {
-	var ids []string
-	for _, w := range some {
-		ids = append(ids, w.id)
-		w.process.Kill()
-	}
-	b.event.Node = strings.Join(ids, ", ")
-	err := b.hold(ctx, 0, 1500*time.Millisecond)
-	for _, w := range some {
-		err = errors.Join(err, b.launch(w))
-	}
-	return err
-}
-
-// order has one user after the other order from these workers, until the load ends.
-func (x *campaign) order(ctx context.Context, dice *rand.Rand) {
-	for !x.over() && (x.orders.items == 0 || x.ordered.Load() < x.orders.items) {
-		if !x.calm.enter() {
-			x.rest(50 * time.Millisecond)
-			continue
+// killWorkers kills one worker or all, and starts them again after a while.
+func killWorkers(all bool) strike {
+	return func(b *blow, ctx context.Context) error {
+		some := b.staff
+		if !all {
+			some = some[b.dice.IntN(len(some)):][:1]
 		}
-		err := x.customer(ctx, dice)
-		x.calm.leave()
-		if err != nil {
-			x.fail(fmt.Errorf("a user of the SDK's workers: %w", err))
-			return
+		var ids []string
+		for _, w := range some {
+			ids = append(ids, w.Name)
+			w.Kill()
 		}
-	}
-}
-
-// customer is a user who orders some jobs, one after the other, and cancels some of them; then its books are closed.
-func (x *campaign) customer(ctx context.Context, dice *rand.Rand) error {
-	u, err := x.newUser()
-	if err != nil {
-		return err
-	}
-	api := x.patient()
-	defer api.Close()
-	if err := errors.Join(api.Operator().SetPlan(ctx, u.id, "pro"), api.Operator().GrantCredits(ctx, u.id, int64(jobsEach*x.orders.batch), "orders")); err != nil {
-		return err
-	}
-	app := api.App(u.token)
-	for range jobsEach {
-		if x.over() || x.calm.wanted.Load() {
-			break
-		}
-		n := 1 + dice.IntN(x.orders.batch)
-		x.ordered.Add(int64(n))
-		ticket, err := app.CreateJob(ctx, sdkPreset, n)
-		if err != nil {
-			return err
-		}
-		u.jobs = append(u.jobs, &job{id: ticket.JobID})
-		for _, to := range ticket.PresignedURLs {
-			if err := upload(ctx, app, to.URL); err != nil {
+		b.event.Node = strings.Join(ids, ", ")
+		held := b.hold(ctx, 0, 1500*time.Millisecond)
+		for i, id := range ids {
+			w, err := b.launch(id)
+			if err != nil {
 				return err
 			}
+			some[i] = w
 		}
-		if err := errors.Join(app.ConfirmUpload(ctx, ticket.JobID), app.Execute(ctx, ticket.JobID, client.Execution{Concepts: rig.White})); err != nil {
-			return err
-		}
-		if err := await(ctx, app, ticket.JobID, dice.IntN(5) == 0); err != nil {
-			return fmt.Errorf("job %s: %w", ticket.JobID, err)
-		}
+		return held
 	}
-	b, err := x.read(ctx, u, &actor{campaign: x, client: clients + hands, dice: dice})
+}
+
+func (b *blow) pauseWorker(ctx context.Context) error {
+	w := b.staff[b.dice.IntN(len(b.staff))]
+	b.event.Node = w.Name
+	return b.suspend(ctx, w, leaseLife+time.Second, leaseLife+4*time.Second)
+}
+
+// order has a new user order some jobs of these workers, one after the other, and cancel some of them; then its books are closed.
+func (a *actor) order(ctx context.Context) error {
+	if a.orders.items > 0 && a.ordered.Load() >= a.orders.items {
+		<-a.leave
+		return nil
+	}
+	defer a.enter()()
+	u, err := a.newUser(ctx, "pro", jobsEach*a.orders.batch)
 	if err != nil {
 		return err
 	}
-	x.sums(u, b)
-	x.items(b)
-	x.crowd.bury(u, b.remains())
+	for i := 0; i < jobsEach && !a.over() && !a.silenced.Load(); i++ {
+		app, n := a.patient().App(u.token), 1+a.dice.IntN(a.orders.batch)
+		a.ordered.Add(int64(n))
+		id, err := uploadedJob(ctx, app, sdkPreset, n)
+		if err == nil {
+			err = execute(ctx, app, id, a.dice.IntN(5) == 0)
+		}
+		if err != nil {
+			return fmt.Errorf("job %s of the SDK's workers: %w", id, err)
+		}
+		u.jobs = append(u.jobs, &job{id: id})
+	}
+	b, err := a.balance(ctx, u)
+	if err != nil {
+		return err
+	}
 	for id, j := range b.whole {
-		x.verdicts.check(ruleResults, len(j.DownloadURLs) == j.DoneItems, "job %s has %d results of %d items that are done", id, len(j.DownloadURLs), j.DoneItems)
+		a.check(ruleResults, len(j.DownloadURLs) == j.DoneItems, "job %s has %d results of %d items that are done", id, len(j.DownloadURLs), j.DoneItems)
 		for _, d := range j.DownloadURLs {
-			u.results = append(u.results, result{id, d.Idx})
+			a.fetch(ctx, b, result{id, d.Idx})
 		}
 	}
-	return x.fetch(ctx, u, b)
+	return nil
 }
 
-// upload brings a picture, and tries again where a disk is full: one is at times.
-func upload(ctx context.Context, app *client.App, url string) error {
-	for {
-		err := app.Upload(ctx, url, strings.NewReader(rig.Pixel))
-		if full := (*client.Error)(nil); !errors.As(err, &full) || full.Status != http.StatusInsufficientStorage {
-			return err
-		}
-		if err := rig.Pause(ctx, 500*time.Millisecond); err != nil {
-			return err
-		}
+// uploadedJob opens a job and uploads its pictures. It tries again where a disk is full: one is at times.
+func uploadedJob(ctx context.Context, app *client.App, preset string, items int) (string, error) {
+	ticket, err := app.CreateJob(ctx, preset, items)
+	if err != nil {
+		return "", err
 	}
+	return ticket.JobID, local.Parallel(ctx, len(ticket.PresignedURLs), 32, func(ctx context.Context, i int) error {
+		return local.Until(ctx, 500*time.Millisecond, func() (bool, error) {
+			err := app.Upload(ctx, ticket.PresignedURLs[i].URL, strings.NewReader(rig.Pixel))
+			if full, ok := errors.AsType[*client.Error](err); ok && full.Status == http.StatusInsufficientStorage {
+				return false, nil
+			}
+			return true, err
+		})
+	})
 }
 
-// await returns when a job has ended. With regret it is canceled once a worker has some of it.
-func await(ctx context.Context, app *client.App, id string, regret bool) error {
+// execute queues a job and returns when it has ended. With regret it is canceled once a worker has some of it.
+func execute(ctx context.Context, app *client.App, id string, regret bool) error {
+	if err := errors.Join(app.ConfirmUpload(ctx, id), app.Execute(ctx, id, client.Execution{Concepts: rig.White})); err != nil {
+		return err
+	}
 	for {
 		job, err := app.Job(ctx, id)
 		if err != nil || job.Status.Terminal() {
@@ -222,12 +175,11 @@ func await(ctx context.Context, app *client.App, id string, regret bool) error {
 		}
 		if regret && job.Status == client.Running {
 			regret = false
-			refused := (*client.Error)(nil) // it has ended by itself
-			if err := app.Cancel(ctx, id); err != nil && !(errors.As(err, &refused) && refused.Code == "JOB_INVALID_TRANSITION") {
+			if err := app.Cancel(ctx, id); err != nil && !client.Is(err, "JOB_INVALID_TRANSITION") { // it has ended by itself
 				return err
 			}
 		}
-		if err := rig.Pause(ctx, 200*time.Millisecond); err != nil {
+		if err := local.Pause(ctx, 200*time.Millisecond); err != nil {
 			return fmt.Errorf("%s, %d of %d done: %w", job.Status, job.DoneItems, job.TotalItems, err)
 		}
 	}
@@ -239,27 +191,20 @@ const takenLine = "lease taken"
 // readLogs looks who had which fence, by the logs of the SDK's workers: each life of one is somebody else.
 func (x *campaign) readLogs() error {
 	for _, w := range x.staff {
-		file, err := os.Open(w.log)
+		log, err := os.ReadFile(w.Log)
 		if err != nil {
 			return err
 		}
-		lines := bufio.NewScanner(file)
-		lines.Buffer(nil, 1<<20)
-		for lines.Scan() {
+		for text := range bytes.Lines(log) {
 			var line struct{ Msg, Lease, Boot string }
 			var fence uint64
-			if json.Unmarshal(lines.Bytes(), &line) != nil || line.Msg != takenLine {
+			if json.Unmarshal(text, &line) != nil || line.Msg != takenLine {
 				continue // or it was cut by a kill
 			}
 			if _, err := fmt.Sscanf(line.Lease, "ls_%d", &fence); err != nil {
-				return fmt.Errorf("%s names the lease %q: %w", w.log, line.Lease, err)
+				return fmt.Errorf("%s names the lease %q: %w", w.Log, line.Lease, err)
 			}
-			by := w.id + " " + line.Boot
-			other := x.fences.take(fence, by)
-			x.verdicts.check(ruleFence, other == "", "fence %d was given to %s and to %s", fence, other, by)
-		}
-		if err := errors.Join(lines.Err(), file.Close()); err != nil {
-			return err
+			x.fenced(fence, w.Name+" "+line.Boot)
 		}
 	}
 	return nil
@@ -285,7 +230,7 @@ func (c *Worker) Run(ctx context.Context, out io.Writer) error {
 		Log: slog.New(slog.NewJSONHandler(out, nil)).With("boot", cryptorand.Text()),
 		Handle: func(ctx context.Context, item *client.Item) (client.Result, error) {
 			took := time.Duration(rand.ExpFloat64() * float64(c.Mean))
-			if err := rig.Pause(ctx, min(took, 10*c.Mean)); err != nil {
+			if err := local.Pause(ctx, min(took, 10*c.Mean)); err != nil {
 				return client.Result{}, err
 			}
 			made := resultOf(item.JobID, item.Idx)

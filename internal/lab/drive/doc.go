@@ -1,7 +1,7 @@
 // Package drive drives a system with clients and says how long each operation took.
 //
-// There are two ways to drive. [Closed] has so many clients, each of which does the next thing when the last one is done: it
-// finds what a system can carry. [Open] begins so many things a second whether or not earlier ones are done: it finds what
+// There are two ways to [Drive]. A closed loop has so many clients, each of which does the next thing when the last one is done: it
+// finds what a system can carry. An open loop begins so many things a second whether or not earlier ones are done: it finds what
 // users see at a given traffic. What both measure is a [Run].
 //
 // # Invariants

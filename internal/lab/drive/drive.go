@@ -14,11 +14,9 @@ type Do func(ctx context.Context, client int) error
 
 // Span is how long to drive: Warm unmeasured, then For. If Ops is not 0 the run also ends after so many operations, the
 // unmeasured ones included, of which there is a quarter at most: a fast system would otherwise be through before it is measured.
-// It ends in any case when Enough is closed.
 type Span struct {
 	Warm, For time.Duration
 	Ops       int
-	Enough    <-chan struct{} // nil: it never is
 }
 
 // Run is what was measured.
@@ -34,97 +32,89 @@ type op struct {
 	took  time.Duration
 }
 
-// Closed has n clients do one operation after another.
-func Closed(ctx context.Context, n int, span Span, do Do) (*Run, error) {
-	return run(ctx, n, span, func(ctx context.Context, client int, d *driver) error {
-		for d.goesOn(ctx) {
-			start := time.Now()
-			if i := d.next(); !d.counts(i, start) {
-				return nil
-			}
-			if err := do(ctx, client); err != nil {
-				return err
-			}
-			d.note(client, start)
-		}
-		return nil
-	})
+// Forever is longer than any run.
+const Forever = 1000 * time.Hour
+
+// Drive has n clients do one operation after another. With a rate it begins so many operations a second instead, evenly, with up to n of
+// them under way: what is due while all clients are busy waits, and its waiting counts.
+func Drive(ctx context.Context, n int, perSecond float64, span Span, do Do) (*Run, error) {
+	return During(ctx, n, perSecond, span, do, nil)
 }
 
-// Open begins so many operations a second, evenly, with up to n of them under way. What is due while all clients are busy
-// waits, and its waiting counts.
-func Open(ctx context.Context, n int, perSecond float64, span Span, do Do) (*Run, error) {
-	return run(ctx, n, span, func(ctx context.Context, client int, d *driver) error {
-		for d.goesOn(ctx) {
-			i := d.next()
-			due := d.began.Add(time.Duration(float64(i) / perSecond * float64(time.Second)))
-			if !d.counts(i, due) {
-				return nil
-			}
-			if !d.until(ctx, due) {
-				return nil
-			}
-			if err := do(ctx, client); err != nil {
-				return err
-			}
-			d.note(client, due)
-		}
-		return nil
-	})
-}
-
-// driver is a run that goes on.
-type driver struct {
-	Span
-	began time.Time
-	warm  atomic.Int64 // what is unmeasured, a time.Duration
-	begun atomic.Int64 // operations
-	ops   [][]op       // by client
-	early []int        // of them, unmeasured
-	last  []time.Time
-}
-
-func run(ctx context.Context, n int, span Span, each func(context.Context, int, *driver) error) (*Run, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	d := &driver{Span: span, began: time.Now(), ops: make([][]op, n), early: make([]int, n), last: make([]time.Time, n)}
+// During is Drive, but begins no more operations once task has returned.
+func During(ctx context.Context, n int, perSecond float64, span Span, do Do, task func(context.Context) error) (*Run, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	going, stop := context.WithCancel(ctx)
+	defer stop()
+	d := &driver{Span: span, perSecond: perSecond, began: time.Now(), ops: make([][]op, n), early: make([]int, n), last: make([]time.Time, n)}
 	d.warm.Store(int64(span.Warm))
 	var all sync.WaitGroup
-	for i := range n {
+	for client := range n {
 		all.Go(func() {
-			if err := each(ctx, i, d); err != nil {
-				cancel(err)
+			for start, ok := d.next(going); ok; start, ok = d.next(going) {
+				if err := do(ctx, client); err != nil {
+					fail(err)
+				}
+				d.note(client, start)
 			}
 		})
+	}
+	if task != nil {
+		if err := task(ctx); err != nil {
+			fail(err)
+		}
+		stop()
 	}
 	all.Wait()
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	r := &Run{Began: d.from(), Ended: slices.MaxFunc(d.last, time.Time.Compare)}
-	for i, ops := range d.ops {
-		r.ops = append(r.ops, ops...)
-		r.warm += d.early[i]
+	r := &Run{Began: d.from(), Ended: slices.MaxFunc(d.last, time.Time.Compare), ops: slices.Concat(d.ops...)}
+	for _, early := range d.early {
+		r.warm += early
 	}
-	sort.Slice(r.ops, func(i, j int) bool { return r.ops[i].took < r.ops[j].took })
+	r.sort()
 	return r, nil
+}
+
+// driver is a run that goes on.
+type driver struct {
+	Span
+	perSecond float64
+	began     time.Time
+	warm      atomic.Int64 // what is unmeasured, a time.Duration
+	begun     atomic.Int64 // operations
+	ops       [][]op       // by client
+	early     []int        // of them, unmeasured
+	last      []time.Time
 }
 
 // from and to are the measured time.
 func (d *driver) from() time.Time { return d.began.Add(time.Duration(d.warm.Load())) }
-func (d *driver) to() time.Time   { return d.from().Add(d.For) }
 
-func (d *driver) goesOn(ctx context.Context) bool {
-	select {
-	case <-d.Enough:
-		return false
-	default:
-		return ctx.Err() == nil && time.Now().Before(d.to())
+func (d *driver) to() time.Time { return d.from().Add(d.For) }
+
+// next waits until an operation is due and returns when that was; false if the run is over.
+func (d *driver) next(ctx context.Context) (time.Time, bool) {
+	now := time.Now()
+	if ctx.Err() != nil || !now.Before(d.to()) {
+		return now, false
 	}
+	i := d.begun.Add(1) - 1
+	if d.perSecond <= 0 {
+		return now, d.counts(i, now)
+	}
+	due := d.began.Add(time.Duration(float64(i) / d.perSecond * float64(time.Second)))
+	if !d.counts(i, due) || !due.Before(d.to()) {
+		return due, false
+	}
+	select {
+	case <-time.After(due.Sub(now)):
+	case <-ctx.Done():
+	}
+	return due, ctx.Err() == nil
 }
-
-// next gives an operation its number.
-func (d *driver) next() int64 { return d.begun.Add(1) - 1 }
 
 // counts says whether there is work for an operation of a number, which begins or is due then. The first one beyond a quarter of the work
 // ends the unmeasured part.
@@ -138,23 +128,6 @@ func (d *driver) counts(i int64, begins time.Time) bool {
 	return i < int64(d.Ops)
 }
 
-// until waits for an operation that is due, unless that is after the end.
-func (d *driver) until(ctx context.Context, due time.Time) bool {
-	if !due.Before(d.to()) {
-		return false
-	}
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-d.Enough:
-		return false
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // note books an operation that began, or was due, at a time.
 func (d *driver) note(client int, start time.Time) {
 	if start.Before(d.from()) {
@@ -166,11 +139,13 @@ func (d *driver) note(client int, start time.Time) {
 	d.last[client] = now
 }
 
-// Ops is how many operations were measured.
-func (r *Run) Ops() int { return len(r.ops) }
+func (r *Run) sort() { sort.Slice(r.ops, func(i, j int) bool { return r.ops[i].took < r.ops[j].took }) }
 
-// All is how many there were with those before the measured time: what the whole run has cost is divided by them.
-func (r *Run) All() int { return len(r.ops) + r.warm }
+// Add appends another run, as if that had followed without a pause.
+func (r *Run) Add(other *Run) {
+	r.Ended, r.ops, r.warm = r.Ended.Add(other.Ended.Sub(other.Began)), append(r.ops, other.ops...), r.warm+other.warm
+	r.sort()
+}
 
 // PerSecond is the throughput.
 func (r *Run) PerSecond() float64 {
@@ -198,4 +173,30 @@ func (r *Run) Only(keep func(began, ended time.Time) bool) *Run {
 		}
 	}
 	return some
+}
+
+// Row is a run as figures. Times are in milliseconds.
+type Row struct {
+	Ops       int     `json:"ops"`
+	All       int     `json:"all"` // with those before the measured time
+	PerSecond float64 `json:"per_s"`
+	P50       float64 `json:"p50_ms"`
+	P99       float64 `json:"p99_ms"`
+	P999      float64 `json:"p99_9_ms"`
+	Max       float64 `json:"max_ms"`
+}
+
+// Row gives the figures of a run.
+func (r *Run) Row() Row {
+	ms := func(p float64) float64 { return float64(r.Percentile(p).Microseconds()) / 1000 }
+	return Row{Ops: len(r.ops), All: len(r.ops) + r.warm, PerSecond: r.PerSecond(), P50: ms(50), P99: ms(99), P999: ms(99.9), Max: ms(100)}
+}
+
+// Loop drives and returns the figures.
+func Loop(ctx context.Context, clients int, perSecond float64, span Span, do Do) (Row, error) {
+	run, err := Drive(ctx, clients, perSecond, span, do)
+	if err != nil {
+		return Row{}, err
+	}
+	return run.Row(), nil
 }

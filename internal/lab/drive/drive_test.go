@@ -13,7 +13,7 @@ import (
 func TestClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var done atomic.Int64
-		r, err := Closed(t.Context(), 4, Span{Warm: time.Second, For: 2 * time.Second}, func(context.Context, int) error {
+		r, err := Drive(t.Context(), 4, 0, Span{Warm: time.Second, For: 2 * time.Second}, func(context.Context, int) error {
 			done.Add(1)
 			time.Sleep(10 * time.Millisecond)
 			return nil
@@ -21,8 +21,8 @@ func TestClosed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Ops() != 800 || r.All() != 1200 || done.Load() != 1200 || r.PerSecond() != 400 || r.Percentile(50) != 10*time.Millisecond {
-			t.Errorf("%d of %d operations, %v/s, p50 %v", r.Ops(), done.Load(), r.PerSecond(), r.Percentile(50))
+		if r.Row().Ops != 800 || r.Row().All != 1200 || done.Load() != 1200 || r.PerSecond() != 400 || r.Percentile(50) != 10*time.Millisecond {
+			t.Errorf("%d of %d operations, %v/s, p50 %v", r.Row().Ops, done.Load(), r.PerSecond(), r.Percentile(50))
 		}
 	})
 }
@@ -30,11 +30,11 @@ func TestClosed(t *testing.T) {
 // TestClosed_soMany: a run of a given number of operations ends with them.
 func TestClosed_soMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, err := Closed(t.Context(), 3, Span{For: time.Hour, Ops: 100}, func(context.Context, int) error {
+		r, err := Drive(t.Context(), 3, 0, Span{For: time.Hour, Ops: 100}, func(context.Context, int) error {
 			time.Sleep(time.Millisecond)
 			return nil
 		})
-		if err != nil || r.Ops() != 100 {
+		if err != nil || r.Row().Ops != 100 {
 			t.Errorf("%v, %v", r, err)
 		}
 	})
@@ -43,12 +43,12 @@ func TestClosed_soMany(t *testing.T) {
 // TestClosed_throughBeforeItIsMeasured: who does all the work in the time to warm up is measured with three quarters of it.
 func TestClosed_throughBeforeItIsMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, err := Closed(t.Context(), 2, Span{Warm: time.Minute, For: time.Second, Ops: 100}, func(context.Context, int) error {
+		r, err := Drive(t.Context(), 2, 0, Span{Warm: time.Minute, For: time.Second, Ops: 100}, func(context.Context, int) error {
 			time.Sleep(time.Millisecond)
 			return nil
 		})
-		if err != nil || r.All() != 100 || r.Ops() < 74 || r.Ops() > 76 || r.PerSecond() < 1900 || r.PerSecond() > 2100 {
-			t.Errorf("%d of %d measured, %v a second, %v", r.Ops(), r.All(), r.PerSecond(), err)
+		if err != nil || r.Row().All != 100 || r.Row().Ops < 74 || r.Row().Ops > 76 || r.PerSecond() < 1900 || r.PerSecond() > 2100 {
+			t.Errorf("%d of %d measured, %v a second, %v", r.Row().Ops, r.Row().All, r.PerSecond(), err)
 		}
 	})
 }
@@ -56,9 +56,9 @@ func TestClosed_throughBeforeItIsMeasured(t *testing.T) {
 // TestOpen_workThatLasts: what is due later does not end the unmeasured part now, however many clients have taken it on.
 func TestOpen_workThatLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, err := Open(t.Context(), 64, 10, Span{Warm: 2 * time.Second, For: 2 * time.Second, Ops: 100}, func(context.Context, int) error { return nil })
-		if err != nil || r.Ops() != 20 || r.All() != 40 {
-			t.Errorf("%d of %d measured, %v", r.Ops(), r.All(), err)
+		r, err := Drive(t.Context(), 64, 10, Span{Warm: 2 * time.Second, For: 2 * time.Second, Ops: 100}, func(context.Context, int) error { return nil })
+		if err != nil || r.Row().Ops != 20 || r.Row().All != 40 {
+			t.Errorf("%d of %d measured, %v", r.Row().Ops, r.Row().All, err)
 		}
 	})
 }
@@ -67,7 +67,7 @@ func TestOpen_workThatLasts(t *testing.T) {
 func TestOpen_stall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		r, err := Open(t.Context(), 1, 100, Span{For: 4 * time.Second}, func(context.Context, int) error {
+		r, err := Drive(t.Context(), 1, 100, Span{For: 4 * time.Second}, func(context.Context, int) error {
 			if since := time.Since(began); since >= time.Second && since < 2*time.Second {
 				time.Sleep(2*time.Second - since)
 			}
@@ -76,8 +76,8 @@ func TestOpen_stall(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Ops() != 400 || r.Percentile(100) != time.Second || r.Percentile(70) != 0 || r.Percentile(90) < 500*time.Millisecond {
-			t.Errorf("%d operations, p70 %v, p90 %v, longest %v", r.Ops(), r.Percentile(70), r.Percentile(90), r.Percentile(100))
+		if r.Row().Ops != 400 || r.Percentile(100) != time.Second || r.Percentile(70) != 0 || r.Percentile(90) < 500*time.Millisecond {
+			t.Errorf("%d operations, p70 %v, p90 %v, longest %v", r.Row().Ops, r.Percentile(70), r.Percentile(90), r.Percentile(100))
 		}
 	})
 }
@@ -85,7 +85,7 @@ func TestOpen_stall(t *testing.T) {
 // TestRun_anError: the first error ends a run, and there are no figures.
 func TestRun_anError(t *testing.T) {
 	broken := errors.New("broken")
-	r, err := Closed(t.Context(), 8, Span{For: time.Hour}, func(_ context.Context, client int) error {
+	r, err := Drive(t.Context(), 8, 0, Span{For: time.Hour}, func(_ context.Context, client int) error {
 		if client == 5 {
 			return broken
 		}

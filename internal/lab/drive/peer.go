@@ -3,19 +3,16 @@ package drive
 import (
 	"context"
 	"encoding/json"
-	"flag"
-	"fmt"
+	"log"
 	"os"
-	"strings"
-	"time"
 )
 
-// Server is one server of a peer, as its flags say.
+// Server is one server of a peer.
 type Server struct {
 	Name, Dir    string
 	Client, Peer string   // addresses that clients and other servers reach it at
 	Cluster      []string // name=address of all servers, for servers
-	Kind         string   // which variant of the peer it is
+	Kind         string   `json:",omitempty"` // which variant of the peer it is
 }
 
 // Load is what a peer's clients are to do.
@@ -24,46 +21,37 @@ type Load struct {
 	Clients int
 	Rate    float64 // as in Loop
 	Span    Span
-	Items   int // that there is to be work for
-	Kind    string
+	Items   int    // that there is to be work for
+	Kind    string `json:",omitempty"`
 }
 
-// Peer is the main function of a peer's program: `peer serve …` is one of its servers, `peer load …` its clients, which print what
-// was measured as JSON.
+// Task is the argument of a peer's program, as JSON: one of the two.
+type Task struct {
+	Server *Server
+	Load   *Load
+}
+
+func (t Task) String() string {
+	text, _ := json.Marshal(t) // the program refuses an empty one
+	return string(text)
+}
+
+// Peer is the main function of a peer's program. That is one of its servers, or its clients, which print what was measured as JSON.
+// kind is the variant if the task names none.
 func Peer(kind string, serve func(Server) error, load func(context.Context, Load) (Row, error)) {
-	if err := peer(os.Args[1], os.Args[2:], kind, serve, load); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	task := Task{&Server{Kind: kind}, &Load{Kind: kind}}
+	err := json.Unmarshal([]byte(os.Args[1]), &task)
+	switch {
+	case err != nil:
+	case task.Server != nil:
+		err = serve(*task.Server)
+	default:
+		var row Row
+		if row, err = load(context.Background(), *task.Load); err == nil {
+			err = json.NewEncoder(os.Stdout).Encode(row)
+		}
 	}
-}
-
-func peer(what string, args []string, kind string, serve func(Server) error, load func(context.Context, Load) (Row, error)) error {
-	flags := flag.NewFlagSet(what, flag.ContinueOnError)
-	var s Server
-	flags.StringVar(&s.Name, "name", "", "of this server")
-	flags.StringVar(&s.Dir, "dir", "", "folder of this server")
-	flags.StringVar(&s.Client, "client", "", "address for clients")
-	flags.StringVar(&s.Peer, "peer", "", "address for servers")
-	cluster := flags.String("cluster", "", "name=address of all servers, for servers, with commas")
-	var l Load
-	nodes := flags.String("nodes", "", "addresses for clients, with commas")
-	flags.IntVar(&l.Clients, "clients", 1, "at a time")
-	flags.DurationVar(&l.Span.Warm, "warm", 0, "unmeasured")
-	flags.DurationVar(&l.Span.For, "for", time.Second, "measured")
-	flags.Float64Var(&l.Rate, "rate", 0, "begun a second; 0: one after another")
-	flags.IntVar(&l.Items, "items", 10000, "that there is to be work for")
-	flags.StringVar(&kind, "kind", kind, "variant")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	if what == "serve" {
-		s.Cluster, s.Kind = strings.Split(*cluster, ","), kind
-		return serve(s)
-	}
-	l.Nodes, l.Kind = strings.Split(*nodes, ","), kind
-	row, err := load(context.Background(), l)
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
-	return json.NewEncoder(os.Stdout).Encode(row)
 }

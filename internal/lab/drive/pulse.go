@@ -3,6 +3,8 @@ package drive
 import (
 	"context"
 	"time"
+
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Pulse is how much of the time this process did not run, although it wanted to: on a machine that has no time for it, a limit
@@ -20,22 +22,13 @@ func FeelPulse() *Pulse {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Pulse{stop: stop, lost: make(chan time.Duration, 1)}
 	go func() {
-		tick := time.NewTicker(beat)
-		defer tick.Stop()
-		lost := time.Duration(0)
-		for last := time.Now(); ; {
-			select {
-			case <-ctx.Done():
-				p.lost <- lost
-				return
-			case <-tick.C:
-				now := time.Now()
-				if gap := now.Sub(last); gap > 5*beat {
-					lost += gap
-				}
-				last = now
+		var lost time.Duration
+		for last := time.Now(); local.Pause(ctx, beat) == nil; last = time.Now() {
+			if gap := time.Since(last); gap > 5*beat {
+				lost += gap
 			}
 		}
+		p.lost <- lost
 	}()
 	return p
 }

@@ -8,9 +8,7 @@ package faketime
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/lab/variant"
@@ -59,23 +57,14 @@ func fakeSeconds() int64 {
 // reading is the line of time.Now after which the seconds are changed.
 const reading = "\tsec, nsec, mono := runtimeNow()\n"
 
-// Build compiles the package in the folder source to the file out. It takes a minute or more the first time, since
-// everything depends on package time.
-func Build(ctx context.Context, source, out string) error {
-	files, err := changes(ctx)
-	if err != nil {
-		return fmt.Errorf("faketime: %w", err)
-	}
-	return files.Build(ctx, source, out)
+var edits = []variant.Edit{
+	{Package: "time", File: "faketime.go", With: addition},
+	{Package: "time", File: "time.go", Old: reading, With: reading + "\tsec += fakeSeconds()\n"},
 }
 
-func changes(ctx context.Context) (variant.Files, error) {
-	std, err := variant.Folder(ctx, "time")
-	if err != nil {
-		return nil, err
-	}
-	files := variant.Files{filepath.Join(std, "faketime.go"): addition}
-	return files, files.Edit(filepath.Join(std, "time.go"), reading, reading+"\tsec += fakeSeconds()\n")
+// Build is [variant.Build] of such a program.
+func Build(ctx context.Context, source, out string) error {
+	return variant.Build(ctx, source, out, edits)
 }
 
 // Clock is how far the wall clock of a program is off.

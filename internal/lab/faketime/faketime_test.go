@@ -4,7 +4,9 @@ import "testing"
 
 // TestBuild_upToDate: package time of this version of Go reads the clock where that is changed.
 func TestBuild_upToDate(t *testing.T) {
-	if _, err := changes(t.Context()); err != nil {
-		t.Error(err)
+	for _, e := range edits {
+		if _, _, err := e.Apply(t.Context()); err != nil {
+			t.Error(err)
+		}
 	}
 }

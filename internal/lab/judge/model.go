@@ -11,7 +11,7 @@ import (
 )
 
 // rules of the sequential machine, written from the wire contract and not from the program. step says whether an operation may
-// have come to what it came to in this state, and what the state is then.
+// have come to what it came to in this state, and what the state is then. It sees only what [History.telling] leaves.
 func (m *model) step(s state, o *Op) (bool, state) {
 	switch o.Kind {
 	case ReadMe, ReadJob, ReadJobs, ReadRules:
@@ -29,11 +29,8 @@ func (m *model) step(s state, o *Op) (bool, state) {
 	}
 	switch o.Kind {
 	case Upload:
-		if o.Code == "" || o.Code == Unknown {
-			j.inputs |= 1 << o.Idx
-			return true, s.with(j)
-		}
-		return true, s
+		j.inputs |= 1 << o.Idx
+		return true, s.with(j)
 	case Lease:
 		if !j.working() || slices.ContainsFunc(o.Results, func(r Result) bool { return !j.has(r.Idx) || j.items[r.Idx] != 'p' }) {
 			return false, s
@@ -68,10 +65,7 @@ func silent(code string) bool {
 }
 
 func (m *model) grant(s state, o *Op) (bool, state) {
-	switch {
-	case silent(o.Code):
-		return true, s
-	case s.credits+o.Amount < 0:
+	if s.credits+o.Amount < 0 {
 		return told(o, "VALIDATION_FAILED"), s
 	}
 	s.credits += o.Amount
@@ -80,8 +74,6 @@ func (m *model) grant(s state, o *Op) (bool, state) {
 
 func (m *model) create(s state, o *Op) (bool, state) {
 	switch {
-	case silent(o.Code):
-		return true, s
 	case o.Amount > m.MaxItems:
 		return told(o, "ITEM_LIMIT"), s
 	case s.active() >= m.MaxJobs:
@@ -100,8 +92,6 @@ func (m *model) create(s state, o *Op) (bool, state) {
 func (m *model) rule(s state, o *Op) (bool, state) {
 	has := slices.Contains(s.rules, o.Rule)
 	switch {
-	case silent(o.Code):
-		return true, s
 	case o.Kind == DropRule && !has:
 		return told(o, "RULE_NOT_FOUND"), s
 	case o.Kind == DropRule:
@@ -116,8 +106,6 @@ func (m *model) rule(s state, o *Op) (bool, state) {
 func (m *model) command(s state, j jobState, o *Op) (bool, state) {
 	const wrong = "JOB_INVALID_TRANSITION"
 	switch {
-	case silent(o.Code):
-		return true, s
 	case o.Kind == Confirm && j.status != 'c', o.Kind == Execute && j.status != 'u', o.Kind == Cancel && !j.open():
 		return told(o, wrong), s
 	case o.Kind == Confirm && !j.whole():
@@ -134,9 +122,6 @@ func (m *model) command(s state, j jobState, o *Op) (bool, state) {
 
 // result is what a worker says of items: each is final once.
 func (m *model) result(s state, j jobState, o *Op) (bool, state) {
-	if silent(o.Code) {
-		return true, s
-	}
 	if o.Kind == Callback && !j.working() && j.has(o.Results[0].Idx) && j.items[o.Results[0].Idx] == 'p' {
 		return told(o, "JOB_INVALID_TRANSITION"), s
 	}
@@ -165,7 +150,7 @@ func (j jobState) has(idx int) bool { return idx >= 0 && idx < len(j.items) }
 // worker's own word of it may come late: who looks is the first to know.
 func (m *model) read(s state, o *Op) (bool, state) {
 	if o.Code != "" {
-		return o.Code == Unknown || silent(o.Code), s
+		return false, s
 	}
 	switch o.Kind {
 	case ReadMe:
@@ -299,21 +284,6 @@ func (s state) withoutRule(id string) state {
 	s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(r string) bool { return r == id })
 	return s.seal()
 }
-
-// Package judge holds what clients saw of a cluster against what they may see: whether a history of operations is linearizable,
-// and what must hold of the end of it.
-//
-// A history is of one user, with its jobs and rules: nothing that a user's operations read or write is another's. Linearizability
-// is decided by porcupine (github.com/anishathalye/porcupine, MIT; Lowe's refinement of Wing and Gong's algorithm): its memory of
-// states seen with the same operations done is what makes histories of hundreds of operations decidable, and is not a matter of ten lines.
-//
-// # Invariants
-//
-//   - An operation whose outcome is not known may have had its effect at any time from its call on, or never: its interval has no end.
-//   - A refusal says something of the state only if its code does. One that says that nothing was written had no effect.
-//   - What the cluster does by itself (a dead item) is an operation that the auditor adds, with the whole time that it may have
-//     happened in as its interval.
-//   - A verdict that could not be reached in time is not one that all is well.
 
 // Kind is what an operation does.
 type Kind string

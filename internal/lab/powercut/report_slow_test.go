@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/akfldk1028/stoker/internal/lab/proof"
 	"github.com/akfldk1028/stoker/internal/lab/report"
 )
 
@@ -17,7 +18,7 @@ func (r *run) report() *report.Report {
 	if len(r.wrong) > 0 {
 		verdict = fmt.Sprintf("%d IMAGES WERE NOT AS THEY MUST BE", len(r.wrong))
 	}
-	out := report.New(fmt.Sprintf("Power cuts at %d moments", r.cuts), verdict, r.Line(), time.Now().Add(-r.took), r.took)
+	out := report.New(fmt.Sprintf("Power cuts at %d moments", r.cuts), verdict, commandLine(r.Powercut), time.Now().Add(-r.took), r.took)
 	for _, w := range r.wrong {
 		out.Linef("- %s", w)
 	}
@@ -38,4 +39,9 @@ func (r *run) report() *report.Report {
 		out.Row("a node was back after, in the middle and at most", fmt.Sprintf("%s, %s", middle(backs).Round(time.Millisecond), slices.Max(backs).Round(time.Millisecond)))
 	}
 	return out
+}
+
+// commandLine does it again.
+func commandLine(c proof.Powercut) string {
+	return fmt.Sprintf("go run ./proof powercut --requests %d --points %d --seed %d --log-store %s", c.Requests, c.Points, c.Seed, c.LogStore)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/lab/report"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 	"github.com/akfldk1028/stoker/internal/lab/variant"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // What must hold.
@@ -184,7 +185,7 @@ func (l *load) offer(ctx context.Context, r *rig.Rig, people []*rig.User, client
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		for rig.Pause(watching, 50*time.Millisecond) == nil {
+		for local.Pause(watching, 50*time.Millisecond) == nil {
 			l.peak = max(l.peak, rig.Memory(rig.Own, nodes...))
 		}
 	})
@@ -241,7 +242,7 @@ func (l *load) slow(most float64) (wrong []string) {
 		}
 	}
 	unless(l.goodput >= leastGoodput*most, "%.0f are taken a second, of %.0f that can be", l.goodput, most)
-	p99, half := report.Within(l.taken, 99), report.Within(l.refused, 50)
+	p99, half := report.Percentile(l.taken, 99), report.Percentile(l.refused, 50)
 	unless(p99 <= longestTaken, "one in a hundred that are taken waits for more than %s", p99)
 	unless(half <= longestNo, "half of those that are refused learn it after %s", half)
 	return wrong
@@ -249,7 +250,7 @@ func (l *load) slow(most float64) (wrong []string) {
 
 // notYetWell says what a light load still suffers from, right after a heavy one.
 func (l *load) notYetWell(heavy string) []string {
-	if half := report.Within(l.taken, 50); len(l.refused) > 0 || half > soonAgain {
+	if half := report.Percentile(l.taken, 50); len(l.refused) > 0 || half > soonAgain {
 		return []string{fmt.Sprintf("after %s: %d of a light load are refused, and half of it takes %s", heavy, len(l.refused), half)}
 	}
 	return nil
@@ -280,8 +281,8 @@ func (l *load) figures() []any {
 		offered = fmt.Sprintf("%.0f", l.rate)
 	}
 	ms := func(d time.Duration) string { return d.Round(time.Millisecond).String() }
-	return []any{l.name, offered, fmt.Sprintf("%.0f", l.goodput), ms(report.Within(l.taken, 50)), ms(report.Within(l.taken, 99)), fmt.Sprint(len(l.refused)),
-		ms(report.Within(l.refused, 50)), fmt.Sprintf("%.0f", l.peak), fmt.Sprintf("%.2f", l.cpu), fmt.Sprintf("%.2f", l.clientCPU)}
+	return []any{l.name, offered, fmt.Sprintf("%.0f", l.goodput), ms(report.Percentile(l.taken, 50)), ms(report.Percentile(l.taken, 99)), fmt.Sprint(len(l.refused)),
+		ms(report.Percentile(l.refused, 50)), fmt.Sprintf("%.0f", l.peak), fmt.Sprintf("%.2f", l.cpu), fmt.Sprintf("%.2f", l.clientCPU)}
 }
 
 func lined(cells []any) string {
@@ -402,4 +403,14 @@ func TestSurge_report(t *testing.T) {
 	says("DOES NOT HOLD: 2 times that: 100 are taken")
 	s.lost = 20 * time.Second
 	says("NOT JUDGED")
+}
+
+// line does it again.
+func (c *collapseCommand) line() string {
+	line := fmt.Sprintf("go run ./proof collapse --for %s --times %s --clients %d --connections %d --nodes %d --tries %d",
+		c.For, strings.Trim(strings.ReplaceAll(fmt.Sprint(c.Times), " ", ","), "[]"), c.Clients, c.Connections, c.Nodes, c.Tries)
+	if c.Together {
+		line += " --together"
+	}
+	return line
 }

@@ -351,3 +351,12 @@ func TestFuzz_report(t *testing.T) {
 	r.done, r.chosen, r.stopped = r.done[:1], r.chosen[:1], nil
 	says("# Fuzzing: nothing found\n")
 }
+
+// line does it again.
+func (c *fuzzCommand) line() string {
+	line := "go run ./proof fuzz --for " + c.For.String()
+	if len(c.Only) > 0 {
+		line += " --only " + strings.Join(c.Only, ",")
+	}
+	return line
+}

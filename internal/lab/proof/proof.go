@@ -2,12 +2,18 @@ package proof
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"syscall"
+	"testing"
+	"time"
 
 	"github.com/akfldk1028/stoker/internal/cli/table"
 	"github.com/akfldk1028/stoker/internal/lab/campaign"
@@ -68,4 +74,64 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	}
 	fmt.Fprintf(errs, "proof: %v\n", err)
 	return exitViolated
+}
+
+// options is how a test gets what its command was told.
+var options = flag.String("proof.options", "", "what the command of `go run ./proof` was told that a test carries out, as JSON")
+
+// Begin gives a test that carries out a command what that was told, a context that ends when it is interrupted, and where to tell what is
+// done. A test that is run by itself keeps the options that it has, and tells what it did when it fails.
+func Begin(t testing.TB, told any) (context.Context, io.Writer) {
+	t.Helper()
+	if *options == "" {
+		return t.Context(), t.Output()
+	}
+	if err := json.Unmarshal([]byte(*options), told); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	t.Cleanup(stop)
+	return ctx, os.Stdout
+}
+
+// carryOut has TestProof_NAME of a package do what the command of that name was told.
+func carryOut(ctx context.Context, out io.Writer, pkg, name string, told any) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", name, err)
+		}
+	}()
+	text, err := json.Marshal(told)
+	if err != nil {
+		return err
+	}
+	dir, err := workshop()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	tests := filepath.Join(dir, "tests")
+	if said, err := exec.CommandContext(ctx, "go", "test", "-c", "-tags", "slow", "-vet=off", "-o", tests, pkg).CombinedOutput(); err != nil {
+		return fmt.Errorf("compile the tests of %s: %w\n%s", pkg, err, said)
+	}
+	test := exec.CommandContext(ctx, tests, "-test.run", "^TestProof_"+name+"$", "-proof.options", string(text))
+	test.Dir, test.Stdout, test.Stderr = pkg, out, out
+	test.Cancel, test.WaitDelay = func() error { return test.Process.Signal(os.Interrupt) }, time.Minute // it stops the processes that it has started
+	if err = test.Run(); errors.As(err, new(*exec.ExitError)) {
+		return errors.New("it failed; above stands why")
+	}
+	return err
+}
+
+// workshop makes a folder for all that a command needs while it runs, in memory where there is a file system for that: nothing
+// in it has to outlive the machine's power.
+func workshop() (string, error) {
+	if _, err := os.Stat("proof/main.go"); err != nil {
+		return "", errors.New("run it in the folder that has go.mod: it compiles tests of this module")
+	}
+	parent := os.TempDir()
+	if shm, err := os.Stat("/dev/shm"); err == nil && shm.IsDir() && os.Getenv("TMPDIR") == "" {
+		parent = "/dev/shm"
+	}
+	return os.MkdirTemp(parent, "proof-")
 }

@@ -132,10 +132,10 @@ func (p *played) report(w simulation) *report.Report {
 		}
 		r.Linef("\n## World %d, %s\n\n```\n%s\n\n%s\n```\n\nAgain: `%s`", v.Seed, where, strings.Join(v.Wrong, "\n"), strings.Join(v.Last, "\n"), v.Replay)
 	}
-	r.Counts("held", "checks", p.Checks)
-	r.Counts("what went wrong on purpose", "times", p.Faults)
+	counts(r, "held", "checks", p.Checks)
+	counts(r, "what went wrong on purpose", "times", p.Faults)
 	if len(p.Seen) > 0 {
-		r.Counts("what came of it", "times", p.Seen)
+		counts(r, "what came of it", "times", p.Seen)
 	}
 	if len(p.Answers) == 0 {
 		return r
@@ -185,5 +185,13 @@ func TestPlayed_report(t *testing.T) {
 				t.Errorf("the report does not say %q:\n%s", want, told)
 			}
 		}
+	}
+}
+
+// counts adds a table of how often each thing came.
+func counts(r *report.Report, what, unit string, counts map[string]int) {
+	r.Table(what, "#"+unit)
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		r.Row(name, counts[name])
 	}
 }

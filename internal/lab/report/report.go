@@ -3,11 +3,11 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -28,32 +28,49 @@ func NewTable(out io.Writer, title string, header ...any) table.Writer {
 	return t
 }
 
-// Show prints figures, as JSON or as their tables.
-func Show(out io.Writer, asJSON bool, figures interface{ Print(out io.Writer) }) error {
-	if !asJSON {
-		figures.Print(out)
-		return nil
-	}
-	text, err := json.MarshalIndent(figures, "", "  ")
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(out, "%s\n", text)
-	return err
-}
+// Figures are what a command has measured. Those that have a method Verdict() error can fail it.
+type Figures interface{ Print(out io.Writer) }
 
-// Measure measures for as long as it may take, prints the figures, and gives them. name is the command's, for errors.
-func Measure[F interface{ Print(out io.Writer) }](ctx context.Context, out io.Writer, name string, asJSON bool, limit time.Duration, measure func(context.Context) (F, error)) (F, error) {
+// Measure measures for as long as it may take, and prints the figures as JSON or as their tables. name is the command's, for errors.
+func Measure[F Figures](ctx context.Context, out io.Writer, name string, asJSON bool, limit time.Duration, measure func(context.Context) (F, error)) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it took longer than %s", limit))
 	defer cancel()
 	figures, err := measure(ctx)
-	if err == nil {
-		err = Show(out, asJSON, figures)
-	}
 	if err != nil {
-		err = fmt.Errorf("bench %s: %w", name, err)
+		return fmt.Errorf("bench %s: %w", name, err)
 	}
-	return figures, err
+	if asJSON {
+		e := json.NewEncoder(out)
+		e.SetIndent("", "  ")
+		err = e.Encode(figures)
+	} else {
+		figures.Print(out)
+	}
+	if judged, ok := any(figures).(interface{ Verdict() error }); ok && err == nil {
+		return judged.Verdict()
+	}
+	return err
+}
+
+// SaveJSON writes a value into a file.
+func SaveJSON(path string, v any) error {
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, append(text, '\n'), 0o644)
+}
+
+// LoadJSON reads a value from a file.
+func LoadJSON(path string, into any) error {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(text, into); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
 }
 
 // Millis is a time in milliseconds, as figures have it.
@@ -98,14 +115,6 @@ func (r *Report) Row(cells ...any) {
 	r.Linef("|")
 }
 
-// Counts adds a table of how often each thing came.
-func (r *Report) Counts(what, unit string, counts map[string]int) {
-	r.Table(what, "#"+unit)
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		r.Row(name, counts[name])
-	}
-}
-
 // Publish prints the report, and saves it where a folder is named.
 func (r *Report) Publish(out io.Writer, dir, name string) error {
 	fmt.Fprintf(out, "\n%s\n", r)
@@ -144,10 +153,11 @@ func Thousands(n int) string {
 	return s
 }
 
-// Within is what so many percent of sorted values are at most; zero of none.
-func Within[T any](sorted []T, percent int) (at T) {
-	if len(sorted) == 0 {
+// Percentile sorts values and returns what so many percent of them are at most; zero of none.
+func Percentile[T cmp.Ordered](values []T, percent int) (at T) {
+	if len(values) == 0 {
 		return at
 	}
-	return sorted[min(len(sorted)*percent/100, len(sorted)-1)]
+	slices.Sort(values)
+	return values[min(len(values)*percent/100, len(values)-1)]
 }

@@ -1,11 +1,9 @@
 package rig
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -105,18 +103,9 @@ func number(path, name string) int64 {
 
 // Syncs asks each node how often it has synced its log and its state: a bbolt file twice, its pages and then its root. 0 if the cluster is
 // not ours.
-func (r *Rig) Syncs(ctx context.Context) (n float64, err error) {
-	if r.Cluster == nil {
-		return 0, nil
-	}
-	for _, node := range r.Cluster.Nodes {
-		has, err := r.Metrics(ctx, node)
-		if err != nil {
-			return 0, err
-		}
-		n += r.logSyncs*has["stoker_log_fsync_seconds_count"] + 2*has["stoker_state_flushes_total"]
-	}
-	return n, nil
+func (r *Rig) Syncs() (float64, error) {
+	has, err := r.Metrics(r.Cluster.Nodes...)
+	return r.logSyncs*has["stoker_log_fsync_seconds_count"] + 2*has["stoker_state_flushes_total"], err
 }
 
 // AwaitCopies waits until no node pulls copies of pictures. An upload is acknowledged with two; the third would be charged to whatever is
@@ -124,52 +113,35 @@ func (r *Rig) Syncs(ctx context.Context) (n float64, err error) {
 func (r *Rig) AwaitCopies(ctx context.Context) error {
 	// A node whose queue was full looks again after a second, and records its copies half a second after it made them.
 	const quiet = 1500 * time.Millisecond
-	if r.Cluster == nil {
-		return nil
-	}
-	for busy := (time.Time{}); ; {
-		var missing, pulled float64
-		for _, node := range r.Cluster.Nodes {
-			has, err := r.Metrics(ctx, node)
-			if err != nil {
-				return err
-			}
-			missing, pulled = missing+has["stoker_blobs_missing"], pulled+has["stoker_blob_pulled_total"]
-		}
-		if missing > 0 || pulled != r.pulled {
+	var busy time.Time
+	return local.Until(ctx, 250*time.Millisecond, func() (bool, error) {
+		has, err := r.Metrics(r.Cluster.Nodes...)
+		if pulled := has["stoker_blob_pulled_total"]; has["stoker_blobs_missing"] > 0 || pulled != r.pulled {
 			busy, r.pulled = time.Now(), pulled
 		}
-		if time.Since(busy) > quiet {
-			return nil
-		}
-		if err := Pause(ctx, 250*time.Millisecond); err != nil {
-			return fmt.Errorf("waiting for %.0f copies of pictures: %w", missing, err)
-		}
-	}
+		return time.Since(busy) > quiet, err
+	})
 }
 
-// Metrics are those of a node's that have no labels.
-func (r *Rig) Metrics(ctx context.Context, node *local.Node) (map[string]float64, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+node.HTTP+"/metrics", nil)
-	if err != nil {
-		return nil, err
-	}
-	req.Header.Set("Authorization", "Bearer "+r.Where.AdminToken)
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer res.Body.Close()
-	has := map[string]float64{}
-	lines := bufio.NewScanner(res.Body)
-	for lines.Scan() {
-		name, value, ok := strings.Cut(lines.Text(), " ")
-		if !ok || strings.HasPrefix(name, "#") || strings.Contains(name, "{") {
-			continue
+// Metrics adds up the nodes' metrics that have no labels.
+func (r *Rig) Metrics(nodes ...*local.Node) (map[string]float64, error) {
+	sums := map[string]float64{}
+	for _, node := range nodes {
+		wire := NewWire(node.HTTP)
+		text, err := wire.Exchange(0, "GET", "/metrics", r.Where.AdminToken, nil)
+		wire.HangUp()
+		if err != nil {
+			return nil, err
 		}
-		if has[name], err = strconv.ParseFloat(value, 64); err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", node.ID, name, err)
+		for line := range strings.SplitSeq(string(text), "\n") {
+			if name, value, ok := strings.Cut(line, " "); ok && !strings.ContainsAny(name, "#{") {
+				v, err := strconv.ParseFloat(value, 64)
+				if err != nil {
+					return nil, fmt.Errorf("%s: %s: %w", node.ID, name, err)
+				}
+				sums[name] += v
+			}
 		}
 	}
-	return has, lines.Err()
+	return sums, nil
 }

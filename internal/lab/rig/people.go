@@ -4,11 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Preset is what all jobs are of.
@@ -20,7 +18,7 @@ var White = map[string]client.Concept{"Wall": {Action: "recolor", Value: "white"
 // Pixel is the first 33 bytes of a PNG of one pixel: all that the cluster looks at.
 const Pixel = "\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR\x00\x00\x00\x01\x00\x00\x00\x01\x08\x00\x00\x00\x00\x3a\x7e\x9b\x55"
 
-// User is one with credits enough for anything.
+// User is one who is signed in.
 type User struct{ ID, Token string }
 
 const (
@@ -32,48 +30,52 @@ const (
 	widePlan = "bench"
 )
 
-// widen gives a cluster of our own a plan under which anything may be done at once.
-func (r *Rig) widen(ctx context.Context) error {
-	op := r.API.Operator()
-	now, err := op.Settings(ctx)
+// Configure changes the settings that are in force.
+func Configure(ctx context.Context, api *client.Client, message string, change func(*client.Settings)) error {
+	now, err := api.Operator().Settings(ctx)
 	if err != nil {
 		return err
 	}
-	set := now.Settings
-	set.Plans[widePlan] = client.PlanSettings{
-		MaxConcurrency: MostOpen, MaxRuleSlots: 100, MaxItems: 1000, StartCredits: 0, Weight: 1, MaxLeased: 1_000_000, MaxWait: "1h",
-	}
-	depth := int64(10_000_000)
-	set.Limits.QueueDepth = &depth
-	_, err = op.Deploy(ctx, set, client.Deployment{Message: widePlan})
+	change(&now.Settings)
+	_, err = api.Operator().Deploy(ctx, now.Settings, client.Deployment{Message: message})
 	return err
 }
 
-// People makes n new users.
+// widen adds a plan under which anything may be done at once.
+func widen(set *client.Settings) {
+	set.Plans[widePlan] = client.PlanSettings{
+		MaxConcurrency: MostOpen, MaxRuleSlots: 100, MaxItems: 1000, StartCredits: 0, Weight: 1, MaxLeased: 1_000_000, MaxWait: "1h",
+	}
+	set.Limits.QueueDepth = new(int64(10_000_000))
+}
+
+// NewUser signs a user in and grants it credits. An empty plan is that of new users.
+func NewUser(ctx context.Context, api *client.Client, device, plan string, credits int64) (*User, error) {
+	in, err := api.App("").SignIn(ctx, device)
+	if err != nil {
+		return nil, err
+	}
+	if plan != "" {
+		if err := api.Operator().SetPlan(ctx, in.UserID, plan); err != nil {
+			return nil, fmt.Errorf("plan %s: %w", plan, err)
+		}
+	}
+	return &User{in.UserID, in.Token}, api.Operator().GrantCredits(ctx, in.UserID, credits, "bench")
+}
+
+// People makes n new users with credits enough for anything.
 func (r *Rig) People(ctx context.Context, n int) ([]*User, error) {
 	if r.plan == "" {
-		if err := r.widen(ctx); err != nil {
+		if err := Configure(ctx, r.API, widePlan, widen); err != nil {
 			return nil, err
 		}
 		r.plan = widePlan
 	}
 	all := make([]*User, n)
-	made, ctx := errgroup.WithContext(ctx)
-	made.SetLimit(64)
-	for i := range all {
-		made.Go(func() error {
-			in, err := r.API.App("").SignIn(ctx, "")
-			if err != nil {
-				return err
-			}
-			all[i] = &User{in.UserID, in.Token}
-			if err := r.API.Operator().SetPlan(ctx, in.UserID, r.plan); err != nil {
-				return fmt.Errorf("plan %s: %w", r.plan, err)
-			}
-			return r.API.Operator().GrantCredits(ctx, in.UserID, fortune, "bench")
-		})
-	}
-	return all, made.Wait()
+	return all, local.Parallel(ctx, n, 64, func(ctx context.Context, i int) (err error) {
+		all[i], err = NewUser(ctx, r.API, "", r.plan, fortune)
+		return err
+	})
 }
 
 // Order is the body of a request for a job of so many pictures.
@@ -117,22 +119,12 @@ func (r *Rig) Queue(node int, by *User, order []byte) (string, error) {
 }
 
 // Stock queues so many items in jobs of up to size, of some users, and gives the jobs' ids; 0 items: none.
-func (r *Rig) Stock(ctx context.Context, people []*User, items, size int) (jobs []string, err error) {
-	var mu sync.Mutex
-	all, _ := errgroup.WithContext(ctx)
-	all.SetLimit(64)
-	for i := 0; items > 0; i++ {
-		n, by := min(size, items), people[i%len(people)]
-		items -= n
-		all.Go(func() error {
-			job, err := r.Queue(i, by, Order(n))
-			mu.Lock()
-			defer mu.Unlock()
-			jobs = append(jobs, job)
-			return err
-		})
-	}
-	return jobs, all.Wait()
+func (r *Rig) Stock(ctx context.Context, people []*User, items, size int) ([]string, error) {
+	jobs := make([]string, max(items+size-1, 0)/size)
+	return jobs, local.Parallel(ctx, len(jobs), 64, func(_ context.Context, i int) (err error) {
+		jobs[i], err = r.Queue(i, people[i%len(people)], Order(min(size, items-i*size)))
+		return err
+	})
 }
 
 // Polls are those of so many workers, each for one item.

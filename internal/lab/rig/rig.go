@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -13,22 +14,20 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/local"
-	"github.com/akfldk1028/stoker/internal/setup"
 )
 
 // Plan says which cluster to found.
 type Plan struct {
 	Nodes    int
-	Binary   string                                     // of the nodes; empty: this one
-	LogStore string                                     // as stoker.toml has it; empty: what a new node gets
-	Dir      string                                     // where the cluster is kept, or is to be; empty: in a temporary folder
-	Founded  func(dir string, nodes []setup.Node) error // may change the nodes' files before anybody reads them; nil: they stay
+	Binary   string // of the nodes; empty: this one
+	LogStore string // as stoker.toml has it; empty: what a new node gets
+	Dir      string // where the cluster is kept, or is to be; empty: in a temporary folder
 }
 
 // Rig is a cluster, and its clients.
 type Rig struct {
 	Dir     string         // the cluster's, and of files that belong to a run
-	Cluster *local.Cluster // nil: it ran before, and is somebody else's
+	Cluster *local.Cluster // without nodes: it ran before, and is somebody else's
 	Where   client.Cluster // as operator.toml says
 	API     *client.Client
 	Nodes   []*client.Client // each speaks to one node alone
@@ -40,12 +39,9 @@ type Rig struct {
 	logSyncs float64
 }
 
-// goodbye is how long nodes may take to stop before they are killed.
-const goodbye = 12 * time.Second
-
-// Found makes a cluster, none of whose nodes runs yet, or opens the one that is kept in its folder.
-func Found(p Plan) (r *Rig, err error) {
-	r = &Rig{Dir: p.Dir, kept: p.Dir != "", logSyncs: 1}
+// Start founds a cluster, or opens the one that is kept in its folder, and starts it.
+func Start(ctx context.Context, p Plan) (_ *Rig, err error) {
+	r := &Rig{Dir: p.Dir, kept: p.Dir != "", logSyncs: 1}
 	if p.LogStore == "boltdb" {
 		r.logSyncs = 2
 	}
@@ -59,90 +55,60 @@ func Found(p Plan) (r *Rig, err error) {
 			err = errors.Join(err, r.Close())
 		}
 	}()
-	if _, err := os.Stat(r.File("operator.toml")); errors.Is(err, fs.ErrNotExist) {
-		if err := p.found(r.Dir); err != nil {
-			return nil, err
-		}
+	if _, err = os.Stat(r.File("operator.toml")); errors.Is(err, fs.ErrNotExist) {
+		r.Cluster, err = local.Found(r.Dir, p.Binary, p.LogStore, p.Nodes)
+	} else {
+		r.Cluster, err = local.Open(r.Dir, p.Binary)
 	}
-	if r.Cluster, err = local.Open(r.Dir, p.Binary); err != nil {
-		return nil, err
-	}
-	if r.Where, err = client.LoadOperator(r.File("operator.toml")); err != nil {
-		return nil, err
-	}
-	if r.API, err = client.New(r.Where); err != nil {
-		return nil, err
-	}
-	var hosts []string
-	for _, n := range r.Cluster.Nodes {
-		one := r.Where
-		one.Endpoints = []string{"http://" + n.HTTP}
-		c, err := client.New(one)
-		if err != nil {
-			return nil, err
-		}
-		r.Nodes, hosts = append(r.Nodes, c), append(hosts, n.HTTP)
-	}
-	r.Wire = NewWire(hosts...)
-	return r, nil
-}
-
-// found makes the cluster's folders, configuration and keys.
-func (p Plan) found(dir string) error {
-	nodes, err := local.Anywhere(p.Nodes)
-	if err != nil {
-		return err
-	}
-	for i := range nodes {
-		nodes[i].LogStore = p.LogStore
-	}
-	if _, err = setup.Found(setup.Plan{Nodes: nodes, Out: dir}); err != nil || p.Founded == nil {
-		return err
-	}
-	return p.Founded(dir, nodes)
-}
-
-// Start founds a cluster, or opens one that is kept, and starts it.
-func Start(ctx context.Context, p Plan) (*Rig, error) {
-	r, err := Found(p)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Cluster.Start(ctx); err != nil {
-		return nil, errors.Join(err, r.Close())
+	if err := r.connect(r.File("operator.toml")); err != nil {
+		return nil, err
 	}
-	return r, nil
+	return r, r.Cluster.Start(ctx)
 }
 
 // Join finds the nodes of a cluster that runs by its operator.toml. Users that are made get a plan that it has.
-func Join(operator, plan string) (*Rig, error) {
-	r := &Rig{plan: plan}
-	var err error
-	if r.Where, err = client.LoadOperator(operator); err != nil {
+func Join(operator, plan string) (r *Rig, err error) {
+	r = &Rig{Cluster: &local.Cluster{}, plan: plan}
+	if err := r.connect(operator); err != nil {
 		return nil, err
 	}
-	if r.API, err = client.New(r.Where); err != nil {
-		return nil, err
+	r.Dir, err = os.MkdirTemp("", "stoker-bench-")
+	return r, err
+}
+
+// connect makes the clients of the nodes that an operator.toml names.
+func (r *Rig) connect(operator string) (err error) {
+	if r.Where, err = client.LoadOperator(operator); err != nil {
+		return err
 	}
 	var hosts []string
 	for _, e := range r.Where.Endpoints {
 		u, err := url.Parse(e)
 		if err != nil || u.Scheme != "http" {
-			return nil, fmt.Errorf("--operator: %s is no http:// endpoint: the benchmark's client speaks no TLS", e)
+			return fmt.Errorf("--operator: %s is no http:// endpoint: the benchmark's client speaks no TLS", e)
 		}
-		hosts = append(hosts, u.Host)
+		one := r.Where
+		one.Endpoints, one.Transport = []string{e}, &http.Transport{ // for thousands of parked polls
+			MaxIdleConnsPerHost: 1 << 16, DisableCompression: true, ReadBufferSize: 1 << 10, WriteBufferSize: 1 << 10,
+		}
+		c, err := client.New(one)
+		if err != nil {
+			return err
+		}
+		r.Nodes, hosts = append(r.Nodes, c), append(hosts, u.Host)
 	}
 	r.Wire = NewWire(hosts...)
-	r.Dir, err = os.MkdirTemp("", "stoker-bench-")
-	return r, err
+	r.API, err = client.New(r.Where)
+	return err
 }
 
 // Close stops the nodes, if they are ours, and removes the folder, unless that is to stay.
 func (r *Rig) Close() error {
 	if r.Cluster != nil {
-		ctx, cancel := context.WithTimeoutCause(context.Background(), goodbye, errors.New("it took too long"))
-		defer cancel()
-		r.Cluster.Stop(ctx) // killed if it does not stop: what was acknowledged is in the log
+		_ = r.Cluster.Close() // killed if it does not stop: what was acknowledged is in the log
 	}
 	if r.kept {
 		return nil
@@ -154,71 +120,35 @@ func (r *Rig) Close() error {
 func (r *Rig) File(name string) string { return filepath.Join(r.Dir, name) }
 
 // Processes are the nodes' process ids, if they are ours.
-func (r *Rig) Processes() []int {
-	if r.Cluster == nil {
-		return nil
-	}
-	return r.Cluster.Processes()
-}
+func (r *Rig) Processes() []int { return r.Cluster.Processes() }
 
-// Status is what is needed of /admin/status.
-type Status struct {
-	Node    string `json:"node"`
-	Leader  string `json:"leader"`
-	Index   uint64 `json:"index"`
-	LastLog uint64 `json:"last_log"`
-	Hash    string `json:"hash"`
-	HashAt  uint64 `json:"hash_at"`
-	Queue   struct {
-		Ready   map[string]int `json:"ready"`
-		Waiters int            `json:"waiters"`
-	} `json:"queue"`
-}
-
-// StatusOf asks a node.
-func StatusOf(ctx context.Context, node *client.Client) (s Status, err error) {
+// StatusOf asks a node, for two seconds at most.
+func StatusOf(ctx context.Context, node *client.Client) (s client.ClusterStatus, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
 	text, err := node.Operator().Status(ctx)
-	if err != nil {
-		return s, err
+	if err == nil {
+		err = json.Unmarshal(text, &s)
 	}
-	if err := json.Unmarshal(text, &s); err != nil {
-		return s, fmt.Errorf("/admin/status: %w", err)
-	}
-	return s, nil
+	return s, err
 }
 
 // Leader asks nodes until one of them leads, and gives its place and what it says. A place without a client is left out.
-func Leader(ctx context.Context, places int, node func(place int) *client.Client) (int, Status, error) {
-	for {
-		for place := range places {
-			c := node(place)
-			if c == nil {
-				continue
-			}
-			asking, cancel := context.WithTimeout(ctx, 2*time.Second)
-			s, err := StatusOf(asking, c)
-			cancel()
-			if err == nil && s.Leader == s.Node && s.Node != "" {
-				return place, s, nil
+func Leader(ctx context.Context, places int, node func(place int) *client.Client) (place int, s client.ClusterStatus, err error) {
+	err = local.Retry(ctx, 50*time.Millisecond, func() (err error) {
+		for place = range places {
+			if c := node(place); c != nil {
+				if s, err = StatusOf(ctx, c); err == nil && s.Leader == s.Node && s.Node != "" {
+					return nil
+				}
 			}
 		}
-		if err := Pause(ctx, 50*time.Millisecond); err != nil {
-			return 0, Status{}, fmt.Errorf("no node leads: %w", err)
-		}
-	}
+		return errors.New("no node leads")
+	})
+	return place, s, err
 }
 
 // Leader is the place of the node that leads, and what it says.
-func (r *Rig) Leader(ctx context.Context) (int, Status, error) {
+func (r *Rig) Leader(ctx context.Context) (int, client.ClusterStatus, error) {
 	return Leader(ctx, len(r.Nodes), func(place int) *client.Client { return r.Nodes[place] })
-}
-
-// Pause waits, unless ctx ends.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

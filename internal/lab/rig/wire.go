@@ -40,9 +40,6 @@ func (w *Wire) HangUp() {
 	}
 }
 
-// Servers is how many there are.
-func (w *Wire) Servers() int { return len(w.hosts) }
-
 // Call asks a node and decodes the answer's data.
 func (w *Wire) Call(node int, method, path, token string, body []byte, into any) error {
 	answer, err := w.Exchange(node, method, path, token, body)

@@ -9,19 +9,19 @@
 package switchboard
 
 import (
+	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/akfldk1028/stoker/internal/setup"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // Clients is the place of whoever comes through a door for clients, or is not known.
@@ -37,71 +37,67 @@ type Rule struct {
 	Sever float64       // chance of each piece to be lost, and its connection with it
 }
 
-// Board is a switchboard. Fill in Processes and call Connect.
+// Board is a switchboard.
 type Board struct {
-	Processes func() []int // the nodes' process ids, by place; 0 is one that does not run
+	processes func() []int
+	life      context.Context // of all doors and connections
+	end       context.CancelFunc
+	looking   sync.Mutex // for who has dialled
+	wg        sync.WaitGroup
 
 	mu      sync.Mutex
 	changed chan struct{} // closed when rules change
 	rules   map[Line]Rule
-	places  int // of nodes
-	doors   []net.Listener
-	conns   map[net.Conn]bool // nil once closed
-	looking sync.Mutex        // for who has dialled
-	wg      sync.WaitGroup
 }
 
-// Connect puts the board between nodes none of which runs, whose folders are in dir: to each other their cluster ports are doors
-// of the board.
-func (b *Board) Connect(dir string, nodes []setup.Node) error {
-	b.changed, b.rules, b.conns, b.places = make(chan struct{}), map[Line]Rule{}, map[net.Conn]bool{}, len(nodes)
-	doors := map[string]string{}
+// New returns a board without doors. processes returns the nodes' process ids, by place; 0 is one that does not run.
+func New(processes func() []int) *Board {
+	b := &Board{processes: processes, changed: make(chan struct{}), rules: map[Line]Rule{}}
+	b.life, b.end = context.WithCancel(context.Background())
+	return b
+}
+
+// Connect opens doors to the cluster ports of nodes that do not run, and with clients to their public ports too, and names the doors in
+// their lists of members. The nodes have the places from first on. It returns the doors by the addresses that they lead to.
+func (b *Board) Connect(first int, nodes []*local.Node, clients bool) (doors map[string]string, err error) {
+	doors = map[string]string{}
 	for i, n := range nodes {
-		addr := fmt.Sprintf("127.0.0.1:%d", n.Cluster)
-		door, err := b.Door(i, addr)
-		if err != nil {
-			return err
+		if doors[n.Cluster], err = b.open(first+i, n.Cluster, b.owner); err == nil && clients {
+			doors[n.HTTP], err = b.open(first+i, n.HTTP, func(net.Conn) int { return Clients })
 		}
-		doors[addr] = door
+		if err != nil {
+			return nil, err
+		}
 	}
 	for _, n := range nodes {
-		if err := Reroute(filepath.Join(dir, n.ID, "stoker.toml"), doors); err != nil {
-			return err
+		text, err := os.ReadFile(n.Config)
+		if err != nil {
+			return nil, err
+		}
+		own, members, _ := strings.Cut(string(text), "[[members]]")
+		for addr, door := range doors {
+			members = strings.ReplaceAll(members, strconv.Quote(addr), strconv.Quote(door))
+		}
+		if err := os.WriteFile(n.Config, []byte(own+"[[members]]"+members), 0o600); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return doors, nil
 }
 
-// Reroute changes addresses in the members' list of a stoker.toml.
-func Reroute(path string, to map[string]string) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	own, members, _ := strings.Cut(string(text), "[[members]]")
-	for from, to := range to {
-		members = strings.ReplaceAll(members, fmt.Sprintf("%q", from), fmt.Sprintf("%q", to))
-	}
-	return os.WriteFile(path, []byte(own+"[[members]]"+members), 0o600)
-}
-
-// Door opens a door to a node for the other nodes, and gives its address. Who dials is found out by the system.
-func (b *Board) Door(place int, addr string) (string, error) { return b.open(place, addr, b.owner) }
-
-// ClientDoor opens one for clients.
-func (b *Board) ClientDoor(place int, addr string) (string, error) {
-	return b.open(place, addr, func(net.Conn) int { return Clients })
-}
-
+// open opens a door to a node and returns its address.
 func (b *Board) open(place int, addr string, who func(net.Conn) int) (string, error) {
 	door, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
 	}
-	b.mu.Lock()
-	b.doors = append(b.doors, door)
-	b.mu.Unlock()
-	b.wg.Go(func() { b.answer(door, place, addr, who) })
+	context.AfterFunc(b.life, func() { door.Close() })
+	b.wg.Go(func() {
+		for conn, err := door.Accept(); err == nil; conn, err = door.Accept() {
+			caller := conn
+			b.wg.Go(func() { b.join(caller, who(caller), place, addr) })
+		}
+	})
 	return door.Addr().String(), nil
 }
 
@@ -110,8 +106,9 @@ func (b *Board) Set(l Line, r Rule) { b.change(func() { b.rules[l] = r }) }
 
 // Isolate cuts a node off from all others, both ways.
 func (b *Board) Isolate(node int) {
+	places := len(b.processes())
 	b.change(func() {
-		for other := range b.places {
+		for other := range places {
 			if other != node {
 				b.rules[Line{node, other}], b.rules[Line{other, node}] = Rule{Hold: true}, Rule{Hold: true}
 			}
@@ -145,30 +142,19 @@ func (b *Board) pass(l Line) bool {
 	}
 }
 
-// answer takes the connections to a node.
-func (b *Board) answer(door net.Listener, to int, addr string, who func(net.Conn) int) {
-	for {
-		conn, err := door.Accept()
-		if err != nil {
-			return
-		}
-		if b.keep(conn) {
-			b.wg.Go(func() { b.join(conn, who(conn), to, addr) })
-		}
-	}
-}
-
 // join connects a caller with a node.
 func (b *Board) join(caller net.Conn, from, to int, addr string) {
-	defer b.drop(caller)
+	ctx, hangUp := context.WithCancel(b.life)
+	defer hangUp()
+	context.AfterFunc(ctx, func() { caller.Close() })
 	if !b.pass(Line{from, to}) {
 		return
 	}
 	node, err := net.Dial("tcp", addr)
-	if err != nil || !b.keep(node) {
+	if err != nil {
 		return // nobody is there: the caller's connection is closed
 	}
-	defer b.drop(node)
+	context.AfterFunc(ctx, func() { node.Close() })
 	var both sync.WaitGroup
 	both.Go(func() { b.carry(node, caller, Line{from, to}) })
 	both.Go(func() { b.carry(caller, node, Line{to, from}) })
@@ -206,7 +192,7 @@ func (b *Board) carry(to, from net.Conn, l Line) {
 // owner is the place of the node that dialled. One that has just been launched is known in a moment.
 func (b *Board) owner(conn net.Conn) int {
 	for range 50 {
-		pids := b.Processes()
+		pids := b.processes()
 		b.looking.Lock() // one at a time: it is work, and a crowd of callers would wait so long that all of them give up and call anew
 		pid, err := ownerOf(conn, pids)
 		b.looking.Unlock()
@@ -221,38 +207,9 @@ func (b *Board) owner(conn net.Conn) int {
 	return Clients
 }
 
-func (b *Board) keep(c net.Conn) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.conns == nil {
-		c.Close()
-		return false
-	}
-	b.conns[c] = true
-	return true
-}
-
-func (b *Board) drop(c net.Conn) {
-	c.Close()
-	b.mu.Lock()
-	delete(b.conns, c)
-	b.mu.Unlock()
-}
-
 // Close ends every connection.
 func (b *Board) Close() {
-	if b.rules == nil {
-		return
-	}
 	b.Heal()
-	b.mu.Lock()
-	for _, d := range b.doors {
-		d.Close()
-	}
-	for c := range b.conns {
-		c.Close()
-	}
-	b.conns = nil
-	b.mu.Unlock()
+	b.end()
 	b.wg.Wait()
 }

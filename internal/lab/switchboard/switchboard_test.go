@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/akfldk1028/stoker/internal/setup"
+	"github.com/akfldk1028/stoker/internal/local"
 )
 
 // The switchboard holds what a node that is cut off sends, and delivers it later; others are not touched.
@@ -19,7 +19,7 @@ func TestSwitchboard_HoldsWhatIsCutAndDeliversIt(t *testing.T) {
 		return
 	}
 	dir := t.TempDir()
-	var nodes []setup.Node
+	var nodes []*local.Node
 	for _, id := range []string{"n1", "n2"} {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -27,7 +27,7 @@ func TestSwitchboard_HoldsWhatIsCutAndDeliversIt(t *testing.T) {
 		}
 		defer ln.Close()
 		go echo(ln)
-		nodes = append(nodes, setup.Node{ID: id, Cluster: ln.Addr().(*net.TCPAddr).Port})
+		nodes = append(nodes, &local.Node{ID: id, Cluster: ln.Addr().String(), Config: filepath.Join(dir, id, "stoker.toml")})
 		if err := os.MkdirAll(filepath.Join(dir, id), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -35,12 +35,13 @@ func TestSwitchboard_HoldsWhatIsCutAndDeliversIt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := &Board{Processes: func() []int { return []int{os.Getpid(), 0} }} // we are the first node
+	b := New(func() []int { return []int{os.Getpid(), 0} }) // we are the first node
 	defer b.Close()
-	if err := b.Connect(dir, nodes); err != nil {
+	doors, err := b.Connect(0, nodes, false)
+	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := net.Dial("tcp", b.doors[1].Addr().String())
+	conn, err := net.Dial("tcp", doors[nodes[1].Cluster])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,30 +4,26 @@ package variant
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
+
+	"github.com/akfldk1028/stoker/internal/lab/report"
 )
 
+// module is what the program is built from.
 const module = "github.com/akfldk1028/stoker"
-
-// isProgram says whether this process is the program itself.
-func isProgram() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && info.Path == module
-}
 
 // Program gives the program that nodes are to run: the one that is named, or else this one if it is one, or else one that is built into a
 // folder, which takes the module's source.
 func Program(ctx context.Context, named, dir string) (string, error) {
-	switch {
+	switch info, ok := debug.ReadBuildInfo(); {
 	case named != "":
 		return named, nil
-	case isProgram():
+	case ok && info.Path == module:
 		return os.Executable()
 	}
 	out := filepath.Join(dir, "stoker")
@@ -37,58 +33,77 @@ func Program(ctx context.Context, named, dir string) (string, error) {
 	return out, nil
 }
 
-// Files are those that are changed or added, with their text, by path.
-type Files map[string]string
+// Edit has a text stand in place of another, which must be in the file once. Without Old it adds the file.
+type Edit struct{ Package, File, Old, With string }
 
-// Folder is where the source of a package is.
-func Folder(ctx context.Context, pkg string) (string, error) {
-	dir, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", pkg).Output()
+// Apply returns the file's path and its new text.
+func (e Edit) Apply(ctx context.Context) (path, text string, err error) {
+	folder, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", e.Package).Output()
 	if err != nil {
-		return "", fmt.Errorf("find the source of %s: %w", pkg, err)
+		return "", "", fmt.Errorf("find the source of %s: %w", e.Package, err)
 	}
-	return strings.TrimSpace(string(dir)), nil
+	if path = filepath.Join(strings.TrimSpace(string(folder)), e.File); e.Old == "" {
+		return path, e.With, nil
+	}
+	was, err := os.ReadFile(path)
+	if n := strings.Count(string(was), e.Old); err == nil && n != 1 {
+		err = fmt.Errorf("%s has %q %d times, and not once as was expected", path, e.Old, n)
+	}
+	return path, strings.Replace(string(was), e.Old, e.With, 1), err
 }
 
-// Edit has a text stand in place of another, which must be in the file once.
-func (f Files) Edit(path, old, with string) error {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if n := strings.Count(string(text), old); n != 1 {
-		return fmt.Errorf("%s has %q %d times, and not once as was expected", path, old, n)
-	}
-	f[path] = strings.Replace(string(text), old, with, 1)
-	return nil
-}
-
-// Build compiles the package in the folder source to the file out. It takes a minute or more the first time that a package of Go's own is
-// changed, since nearly everything depends on those.
-func (f Files) Build(ctx context.Context, source, out string) error {
+// Build compiles the module in the folder source, or around the working folder if that is empty, to the file out. It takes a minute or more
+// the first time that a package of Go's own is changed, since nearly everything depends on those.
+func Build(ctx context.Context, source, out string, edits []Edit) error {
 	dir, err := os.MkdirTemp("", "variant-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	replace := map[string]string{}
-	for path, text := range f {
-		replace[path] = filepath.Join(dir, fmt.Sprintf("%d.go", len(replace)))
+	for i, e := range edits {
+		path, text, err := e.Apply(ctx)
+		if err != nil {
+			return err
+		}
+		replace[path] = filepath.Join(dir, fmt.Sprintf("%d.go", i))
 		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
 			return err
 		}
 	}
-	text, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		return err
-	}
 	overlay := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(overlay, text, 0o600); err != nil {
+	if err := report.SaveJSON(overlay, map[string]any{"Replace": replace}); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", out, ".")
+	pkg := module
+	if source != "" {
+		pkg = "."
+	}
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-o", out, pkg)
 	cmd.Dir = source
 	if said, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w: %s", err, said)
 	}
 	return nil
 }
+
+const (
+	// OtherWords is how each sentence begins that a program of [BuildReworded] says.
+	OtherWords = "In other words: "
+
+	says          = "\treturn fmt.Sprintf(format, args...)\n"
+	saysOtherwise = "\treturn \"" + OtherWords + "\" + fmt.Sprintf(format, args...)\n"
+
+	isPrint  = "\nfunc IsPrint(r rune) bool {\n"
+	newEmoji = "\tif r >= 0x1FA70 && r <= 0x1FAFF {\n\t\treturn true // all of the block, as some later Unicode has it\n\t}\n"
+)
+
+var reworded = []Edit{
+	{module + "/fsm", "quote.go", says, saysOtherwise},
+	{"strconv", "quote.go", isPrint, isPrint + newEmoji},
+	{"unicode", "graphic.go", isPrint, isPrint + newEmoji},
+}
+
+// BuildReworded builds stoker as a later version may be: somebody has mended every sentence of the state machine, and its Go has newer
+// Unicode tables.
+func BuildReworded(ctx context.Context, out string) error { return Build(ctx, "", out, reworded) }

@@ -2,7 +2,10 @@
 
 package local
 
-import "errors"
+import (
+	"errors"
+	"syscall"
+)
 
 // CannotSuspend says why processes cannot be stopped here; "" if they can.
 func CannotSuspend() string { return "NOT RUN: this system has no signal that stops a process" }
@@ -12,3 +15,6 @@ func (p *Process) Suspend() error { return errors.ErrUnsupported }
 
 // Resume is not known here.
 func (p *Process) Resume() error { return errors.ErrUnsupported }
+
+// childAttributes asks for nothing: there are no process groups to ask for.
+func childAttributes() *syscall.SysProcAttr { return nil }
