@@ -41,7 +41,7 @@ type show struct {
 	dir     string // of the cluster
 	cluster *local.Cluster
 	api     *client.Client
-	screen  screen
+	screen  *screen
 }
 
 // Run shows it all, and returns an error unless all of it held.

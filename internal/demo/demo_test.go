@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	program = filepath.Join(dir, "stoker.exe") // the ending does no harm where it means nothing
-	if out, err := exec.Command("go", "build", "-o", program, "github.com/akfldk1028/stoker").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/akfldk1028/stoker").CombinedOutput(); err != nil {
 		log.Fatalf("go build: %v\n%s", err, out)
 	}
 	code := m.Run()

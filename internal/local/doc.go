@@ -1,5 +1,6 @@
 // Package local runs a cluster on this machine: N nodes of this very binary as processes of their own, with their own
-// ports, data folders and log files, which can be killed for real. `stoker dev` and `stoker demo` are made of it.
+// ports, data folders and log files, which can be killed for real. `stoker dev` and `stoker demo` are made of it, and so is the lab.
+// They wait for its processes with [Until], [Retry] and [Parallel].
 //
 // # Invariants
 //

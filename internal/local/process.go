@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,11 +32,10 @@ type Process struct {
 	Name string
 	Log  string
 
-	cmd     *exec.Cmd
-	ended   chan struct{}
-	err     error // once ended is closed
-	meant   atomic.Bool
-	logFile *os.File
+	cmd   *exec.Cmd
+	ended chan struct{}
+	err   error // once ended is closed
+	meant atomic.Bool
 }
 
 // Launch starts the child. It does not wait for it to be of use; see WaitReady.
@@ -54,7 +54,7 @@ func Launch(c Command) (*Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Name, err)
 	}
-	p := &Process{Name: c.Name, Log: c.Log, ended: make(chan struct{}), logFile: file}
+	p := &Process{Name: c.Name, Log: c.Log, ended: make(chan struct{})}
 	p.cmd = exec.Command(c.Path, c.Args...)
 	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "STOKER_") })
 	p.cmd.SysProcAttr = childAttributes()
@@ -64,9 +64,8 @@ func Launch(c Command) (*Process, error) {
 	}
 	p.cmd.Stdout, p.cmd.Stderr = out, out // the same writer: exec gives the child one pipe, and lines stay in order
 	started := make(chan error)
-	go p.run(started)
+	go p.run(file, started)
 	if err := <-started; err != nil {
-		file.Close()
 		return nil, fmt.Errorf("%s: %w", c.Name, err)
 	}
 	return p, nil
@@ -74,17 +73,15 @@ func Launch(c Command) (*Process, error) {
 
 // run holds its thread from the child's start to its end: Linux sends the parent-death signal when the thread that
 // started the child ends, not the process (https://github.com/golang/go/issues/27505).
-func (p *Process) run(started chan<- error) {
+func (p *Process) run(log *os.File, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := p.cmd.Start(); err != nil {
-		started <- err
-		return
+	defer close(p.ended)
+	defer log.Close()
+	err := p.cmd.Start()
+	if started <- err; err == nil {
+		p.err = p.cmd.Wait()
 	}
-	started <- nil
-	p.err = p.cmd.Wait()
-	p.logFile.Close()
-	close(p.ended)
 }
 
 // Pid is the child's process id, for the system's tools.
@@ -108,10 +105,7 @@ func (p *Process) Failure() error {
 	if p.Alive() || p.meant.Load() {
 		return nil
 	}
-	state := "exit status 0"
-	if p.err != nil {
-		state = p.err.Error()
-	}
+	state := cmp.Or(p.err, errors.New("exit status 0"))
 	return fmt.Errorf("%s ended by itself: %s; the end of %s:\n%s", p.Name, state, p.Log, p.tail(12))
 }
 
@@ -132,9 +126,7 @@ func (p *Process) Wait(ctx context.Context) error {
 // Kill ends the child as a power cut would, and returns when it is gone.
 func (p *Process) Kill() {
 	p.meant.Store(true)
-	if p.Alive() {
-		p.cmd.Process.Kill() // an error means that it has just ended
-	}
+	_ = p.cmd.Process.Kill() // an error means that it has ended
 	<-p.ended
 }
 

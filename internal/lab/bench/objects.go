@@ -97,7 +97,7 @@ func (c *Objects) Run(ctx context.Context, out io.Writer) error {
 }
 
 func (c *Objects) measure(ctx context.Context) (f *ObjectsFigures, err error) {
-	if err := rig.RaiseFiles(4*c.Connections + 1024); err != nil {
+	if err := rig.NeedFiles(4*c.Connections + 1024); err != nil {
 		return nil, err
 	}
 	r, err := rig.Start(ctx, rig.Plan{Nodes: c.Nodes, Binary: c.Binary})

@@ -93,7 +93,7 @@ func (c *Queue) Run(ctx context.Context, out io.Writer) error {
 func (c *Queue) measure(ctx context.Context) (*QueueFigures, error) {
 	levels, f := slices.Compact(slices.Sorted(slices.Values(c.Waiters))), &QueueFigures{}
 	most := levels[len(levels)-1]
-	if err := rig.RaiseFiles(most + most/4 + 1024); err != nil {
+	if err := rig.NeedFiles(most + most/4 + 1024); err != nil {
 		return nil, err
 	}
 	r, err := rig.Start(ctx, rig.Plan{Nodes: c.Nodes, Binary: c.Binary})

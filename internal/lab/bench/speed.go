@@ -116,7 +116,7 @@ func (s *Speed) open(ctx context.Context) (*rig.Rig, error) {
 	if slices.Contains(s.Against, "none") && len(s.Against) > 1 {
 		return nil, errors.New("--against none, or others, not both")
 	}
-	if err := rig.RaiseFiles(8*slices.Max(s.Clients) + 1024); err != nil {
+	if err := rig.NeedFiles(8*slices.Max(s.Clients) + 1024); err != nil {
 		return nil, err
 	}
 	if s.Operator == "" {

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/lab/drive"
+	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
 
 // brief is over in a moment.
@@ -31,6 +33,11 @@ func TestSpeed_scenarios(t *testing.T) {
 	}
 	defer r.Close()
 	for _, what := range []scenario{creating(true, true), callingBack(100), granting(100), living(), reading("linearizable"), reading("index"), mixing(10)} {
+		prepare := what.prepare
+		what.prepare = func(ctx context.Context, r *rig.Rig, clients int) (drive.Do, int, error) {
+			do, _, err := prepare(ctx, r, clients)
+			return do, 100, err // a quiet machine need not take the whole second
+		}
 		f, err := s.compare(t.Context(), r, what)
 		if err != nil {
 			t.Fatalf("%s: %v", what.name, err)

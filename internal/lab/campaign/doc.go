@@ -16,4 +16,10 @@
 //
 // [QueueChaos] is a campaign against workers and nodes alone. [Failover] strikes leaders with the same faults, one at a time, and measures
 // for how long clients wait.
+//
+// # Why not …
+//
+//   - … failover as flags of the campaign? Its pauses are those of a steady load at the nodes' own ports. The campaign's clients wait for
+//     their answers, behind the switchboard.
+//   - … the actors in package drive? That makes up for what was due during a fault, and keeps the time of each operation for hours.
 package campaign

@@ -58,7 +58,7 @@ func (c *collapseCommand) all(ctx context.Context, out io.Writer) error {
 	if c.Binary, err = variant.Program(ctx, c.Binary, dir); err != nil {
 		return err
 	}
-	if err := rig.RaiseFiles(c.Connections + 1024); err != nil {
+	if err := rig.NeedFiles(c.Connections + 1024); err != nil {
 		return err
 	}
 	for try := 1; ; try++ {

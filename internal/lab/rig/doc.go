@@ -1,5 +1,5 @@
 // Package rig is a cluster of real processes on loopback, and those who use it: users with credits, their jobs and pictures, workers. All
-// commands of the lab that start nodes begin here.
+// commands of the lab that measure speed begin here.
 //
 // [Start] founds a cluster and starts it; [Join] takes one that runs. [Wire] is the client of those who measure. What the nodes' processes
 // cost is told by [Used] and [Memory].

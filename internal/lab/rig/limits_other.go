@@ -4,6 +4,3 @@ package rig
 
 // MostFiles is how many a process may have open here; 0: nobody knows.
 func MostFiles() int { return 0 }
-
-// RaiseFiles has nothing to raise.
-func RaiseFiles(int) error { return nil }

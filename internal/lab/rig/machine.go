@@ -23,6 +23,14 @@ func Machine() string {
 	return fmt.Sprintf("%d cores, %s/%s, %s, load %s", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version(), load)
 }
 
+// NeedFiles fails if a process may not open n files. A Go program raises its own limit as far as the system allows.
+func NeedFiles(n int) error {
+	if most := MostFiles(); most > 0 && most < n {
+		return fmt.Errorf("%d open files are needed, and this system allows %d: raise it with ulimit -Hn, or have fewer clients", n, most)
+	}
+	return nil
+}
+
 // Usage is what processes have used up since they began.
 type Usage struct {
 	CPU     time.Duration // of all of them
