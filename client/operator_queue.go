@@ -158,6 +158,7 @@ type WorkerAnswer struct {
 // WorkerList carries those that were here in the last day.
 type WorkerList struct {
 	Workers []KnownWorker `json:"workers"`
+	Total   int           `json:"total,omitzero"` // with count=true: all workers, whatever the page and the search
 }
 
 // WorkersPage returns up to 50 of [Operator.Workers]; a node of an older version returns all. The first cursor is "", and so is the last next.

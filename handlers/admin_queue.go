@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/url"
 	"regexp"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -270,13 +271,15 @@ func (s *Server) adminPurge(c *call, in client.PurgeRequest) (out client.Purged,
 	return out, nil
 }
 
+// workerState names the state that the machine keeps as "", too.
+func workerState(w fsm.Worker) client.WorkerState {
+	return cmp.Or(client.WorkerState(w.State), client.WorkerActive)
+}
+
 func workerOf(v *fsm.View, w fsm.Worker) client.KnownWorker {
 	out := client.KnownWorker{
-		WorkerID: w.ID, SessionID: w.Session, State: client.WorkerState(w.State), Why: w.Why.String(), GPU: w.GPU, VRAMMB: w.VRAM, SDK: w.SDK, Slots: w.Slots,
+		WorkerID: w.ID, SessionID: w.Session, State: workerState(w), Why: w.Why.String(), GPU: w.GPU, VRAMMB: w.VRAM, SDK: w.SDK, Slots: w.Slots,
 		Presets: w.Presets, Loaded: w.Loaded, Missing: w.Missing, Done: w.Done, Failed: w.Failed, Lost: w.Lost, Faults: w.Faults, LastGrant: stampOrNone(w.GrantedAt),
-	}
-	if w.State == fsm.WorkerActive {
-		out.State = client.WorkerActive
 	}
 	for _, l := range v.WorkerLeases(w.ID) {
 		out.Leases++
@@ -288,20 +291,34 @@ func workerOf(v *fsm.View, w fsm.Worker) client.KnownWorker {
 type workersOf struct {
 	Cursor string `query:"cursor" doc:"where the last page ended"`
 	Limit  lines  `query:"limit" doc:"50 at most; without limit and cursor, all workers"`
+	Search string `query:"search" doc:"only those with this in their id, state, GPU or a loaded preset"`
+	Count  bool   `query:"count" schema:"boolean" doc:"true: answer the total, for which all workers are read"`
+}
+
+// has reports whether a worker is one that is searched for.
+func (q workersOf) has(w fsm.Worker) bool {
+	return slices.ContainsFunc(append([]string{w.ID, string(workerState(w)), w.GPU}, w.Loaded...), func(s string) bool { return strings.Contains(s, q.Search) })
 }
 
 // adminWorkers lists the workers that have been here in the last day, by id. Released clients know no pages, and get all.
 func (s *Server) adminWorkers(c *call, v *fsm.View, in workersOf) (out paged[client.WorkerList], err error) {
+	if in.Count {
+		for w := range v.WorkersAfter("") {
+			if !w.Gone() {
+				out.List.Total++
+			}
+		}
+	}
 	var page []string // ids; none if all are asked for
 	for w := range v.WorkersAfter(in.Cursor) {
-		if w.Gone() {
+		if w.Gone() || !in.has(w) {
 			continue
 		}
 		if len(page) == in.Limit.most() {
 			out.Next = &page[len(page)-1]
 			break
 		}
-		if in != (workersOf{}) {
+		if in.Cursor != "" || in.Limit != 0 {
 			page = append(page, w.ID)
 		}
 		out.List.Workers = append(out.List.Workers, workerOf(v, w))

@@ -155,8 +155,10 @@ func schemaName(t reflect.Type) string {
 	if t.Name() == "" {
 		return ""
 	}
-	return strings.ToUpper(t.Name()[:1]) + t.Name()[1:]
+	return title(t.Name())
 }
+
+func title(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
 const schemas = "#/components/schemas/"
 
@@ -256,6 +258,12 @@ func (d *describer) schema(t reflect.Type) *openapi3.SchemaRef {
 	return out
 }
 
+// oneOf makes a component of a union: of one without a name, generators write code that does not compile.
+func (d *describer) oneOf(name string, parts ...*openapi3.SchemaRef) *openapi3.SchemaRef {
+	d.doc.Components.Schemas[name] = (&openapi3.Schema{OneOf: parts}).NewRef()
+	return ref(name)
+}
+
 // enums are types whose values are known.
 var enums = map[reflect.Type]string{
 	reflect.TypeFor[client.Status]():      "JobStatus",
@@ -303,7 +311,7 @@ func (d *describer) customize(_ string, t reflect.Type, _ reflect.StructTag, s *
 	}
 	slices.Sort(s.Required)
 	if t == reflect.TypeFor[client.StreamMessage]() {
-		s.Properties["data"] = &openapi3.SchemaRef{Value: &openapi3.Schema{OneOf: openapi3.SchemaRefs{ref("JobAnswer"), ref("ItemEvent"), ref("StatusEvent"), ref("ProgressEvent")}}}
+		s.Properties["data"] = d.oneOf("StreamMessageData", ref("JobAnswer"), ref("ItemEvent"), ref("StatusEvent"), ref("ProgressEvent"))
 	}
 	return nil
 }
@@ -507,6 +515,9 @@ func (d *describer) components() {
 			}).NewRef(),
 		},
 	}
+	// openapi-generator's Go constants are named by their values alone, and items share most of theirs with jobs.
+	item := d.doc.Components.Schemas["ItemStatus"].Value
+	item.Extensions = map[string]any{"x-enum-varnames": mapped(item.Enum, func(v any) string { return "ItemStatus" + title(v.(string)) })}
 	d.schema(reflect.TypeFor[client.Error]())
 	d.doc.Components.Schemas["Error"].Value.Properties["code"] = ref("ErrorCode")
 	d.doc.Components.Schemas["LeasedResult"] = ref("ItemResult")
@@ -674,8 +685,10 @@ func (d *describer) answer(op *openapi3.Operation, r route) {
 	yes.Enum = []any{true}
 	nothing := typed("object", "null")
 	nothing.Description = "null: this is no refusal"
-	data := (&openapi3.Schema{OneOf: either}).NewRef()
-	if either == nil {
+	var data *openapi3.SchemaRef
+	if either != nil {
+		data = d.oneOf(title(r.id)+"Answer", either...)
+	} else {
 		data = d.schema(listOf(r.out))
 	}
 	media := &openapi3.MediaType{Schema: object(openapi3.Schemas{

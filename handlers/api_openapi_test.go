@@ -98,6 +98,34 @@ func TestOpenAPI_IsValid(t *testing.T) {
 	}
 }
 
+// TestOpenAPI_SuitsGenerators: openapi-generator's Go client does not compile if two enums have a constant of the same name, or a union has no name.
+func TestOpenAPI_SuitsGenerators(t *testing.T) {
+	doc, err := described()
+	if err != nil {
+		t.Fatal(err)
+	}
+	owners, unions := map[string]string{}, 0
+	for name, s := range doc.Components.Schemas {
+		constants, renamed := s.Value.Extensions["x-enum-varnames"].([]any)
+		if !renamed {
+			constants = s.Value.Enum
+		}
+		for _, c := range constants {
+			constant := strings.ToUpper(fmt.Sprint(c))
+			if other, taken := owners[constant]; taken {
+				t.Errorf("%s and %s both have the constant %s", name, other, constant)
+			}
+			owners[constant] = name
+		}
+		if s.Value.OneOf != nil {
+			unions++
+		}
+	}
+	if all := bytes.Count(description(), []byte(`"oneOf"`)); all != unions {
+		t.Errorf("%d of %d unions are components", unions, all)
+	}
+}
+
 // examplesFit holds the examples of a part of the description against the schemas beside them, and counts them.
 func examplesFit(t *testing.T, at string, part any) (n int) {
 	t.Helper()

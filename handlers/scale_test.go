@@ -166,3 +166,14 @@ func TestPages_OfWorkersAndOfOneOperator(t *testing.T) {
 		}
 	}
 }
+
+func TestPages_OfWorkersAreSearchedAndCounted(t *testing.T) {
+	h := newHouse(t)
+	hireMany(h, 12)
+	for query, want := range map[string]int{"limit=5": 5, "limit=5&search=w1": 3, "search=w1&cursor=w10": 1, "search=active": 12, "search=none": 0} {
+		page := h.good(200, h.operate("GET", "/admin/workers?count=true&"+query, nil)).Data
+		if n := len(page["workers"].([]any)); n != want || page["total"] != 12.0 {
+			t.Errorf("%s: %d workers of %v, want %d of 12", query, n, page["total"], want)
+		}
+	}
+}
