@@ -145,6 +145,7 @@ func TestVerify_AnAlarmStopsSpendingUntilItIsCleared(t *testing.T) {
 }
 
 func TestCertificates_ACATakesOverFromOneThatTheClusterHasNoKeyOf(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	was := h.good(200, h.operate("GET", "/admin/certificates", nil)).Data
 	if was["ca"] != "" || was["since"] != nil || was["phase"] != "settled" {
@@ -171,6 +172,7 @@ func TestCertificates_ACATakesOverFromOneThatTheClusterHasNoKeyOf(t *testing.T) 
 }
 
 func TestCertificates_AreSignedForMembersOnly(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	key, err := pki.NewKey()
 	if err != nil {

@@ -249,6 +249,7 @@ func TestKick_WhatIsRefused(t *testing.T) {
 }
 
 func TestAdminWorkers_AreListed(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	if a := h.good(200, h.operate("GET", "/admin/workers", nil)); len(a.Data["workers"].([]any)) != 0 {
 		t.Errorf("none: %v", a.Data)

@@ -82,6 +82,7 @@ func TestSQL_breaksOff(t *testing.T) {
 
 // TestSQL_busy: who finds all places taken is told when to come again.
 func TestSQL_busy(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	for range 2 {
 		leave, err := h.server.desk.Enter(t.Context())

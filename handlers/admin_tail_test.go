@@ -145,6 +145,7 @@ func TestTail_EndsWithItsToken(t *testing.T) {
 }
 
 func TestRequests_AreShownAndCounted(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	s := h.look("/admin/requests?rate=5", "")
 	got, left := 0, 0

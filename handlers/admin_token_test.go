@@ -116,6 +116,7 @@ func TestTokens_WhatIsRefused(t *testing.T) {
 }
 
 func TestTokens_RevokedAndExpiredOpenNothing(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.newToken("gone", m{"scope": "read"})
 	h.newToken("brief", m{"scope": "read", "expires_in_s": 1})

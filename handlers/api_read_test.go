@@ -42,6 +42,7 @@ func TestReads_TokensThatAreNone(t *testing.T) {
 }
 
 func TestReads_WaitForWhatIsNotThereYet(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t, func(_ *fsm.Settings, c *Config) { c.Timeout = 300 * time.Millisecond })
 	p := h.signUp("free")
 	read := p.ask("GET", "/me", nil)

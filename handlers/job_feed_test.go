@@ -14,6 +14,7 @@ import (
 )
 
 func TestProgress_IsShownOnTheStream(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	p := h.signUp("free")
 	job := p.queued(2)
@@ -61,6 +62,7 @@ func TestProgress_IsShownOnTheStream(t *testing.T) {
 }
 
 func TestProgress_TwiceASecondAtMost(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	p := h.signUp("free")
 	job := p.queued(1)

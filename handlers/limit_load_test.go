@@ -168,6 +168,7 @@ func (l linesOf) Write(line []byte) (int, error) {
 
 // The log has a line of those that were turned away, however many they are, and none of each.
 func TestCrowd_IsToldOf(t *testing.T) {
+	t.Parallel()
 	lines := make(linesOf, 10_000)
 	h := newHouse(t, func(_ *fsm.Settings, c *Config) { c.Log = slog.New(slog.NewTextHandler(lines, nil)) })
 	p := h.signUp("free")

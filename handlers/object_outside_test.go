@@ -211,6 +211,7 @@ func TestOutside_WorkerWithItsOwnClient(t *testing.T) {
 
 // While the store cannot be asked nothing changes, and everybody can see why.
 func TestOutside_Down(t *testing.T) {
+	t.Parallel()
 	h, b := newOutsideHouse(t)
 	p := h.signUp("free")
 	id, made := p.newJob(1)

@@ -108,6 +108,7 @@ func TestPoll_WithASessionIsToldWhyItIsEmpty(t *testing.T) {
 }
 
 func TestPoll_BareIsToldInHeaders(t *testing.T) {
+	t.Parallel()
 	h := newHouse(t)
 	h.signUp("free").queued(2)
 	a := h.good(204, h.work("/queue/lease", m{"worker_id": "w", "wait_s": 0, "presets": []string{"seller"}}))
