@@ -65,6 +65,7 @@ func TestPost(t *testing.T) {
 // TestPost_fails: what is no arrival, and in which words.
 func TestPost_fails(t *testing.T) {
 	elsewhere := receiver(t, func(http.ResponseWriter, *http.Request) { t.Error("a redirect was followed") })
+	guarded := receiver(t, func(http.ResponseWriter, *http.Request) { t.Error("a private address was posted to") })
 	for name, one := range map[string]struct {
 		url     string
 		private bool
@@ -74,16 +75,23 @@ func TestPost_fails(t *testing.T) {
 		"a refusal":         {receiver(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }), true, 503, "answered 503"},
 		"a redirect":        {receiver(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, elsewhere, 307) }), true, 307, "redirects are not followed"},
 		"an endless answer": {receiver(t, endless), true, 500, "answered 500"},
-		"nobody there":      {"http://127.0.0.1:1", true, 0, "refused"},
-		"loopback":          {receiver(t, func(http.ResponseWriter, *http.Request) { t.Error("a private address was posted to") }), false, 0, "127.0.0.1 is a private address; allow_private = true allows it"},
-		"a name of it":      {"http://localhost:1", false, 0, "is a private address"},
-		"metadata":          {"http://169.254.169.254/latest", true, 0, "nothing is posted to"},
-		"decimal":           {"http://2130706433/", false, 0, ""},
+		"loopback":          {guarded, false, 0, "127.0.0.1 is a private address; allow_private = true allows it"},
+		"a name of it":      {strings.Replace(guarded, "127.0.0.1", "localhost", 1), false, 0, "is a private address"},
+		"decimal":           {strings.Replace(guarded, "127.0.0.1", "2130706433", 1), false, 0, ""},
 	} {
 		o := postTo(one.url, one.private)
 		if o.Arrived || o.Status != one.status || !strings.Contains(o.Error, one.said) {
 			t.Errorf("%s: %+v", name, o)
 		}
+	}
+	gone := httptest.NewServer(nil)
+	gone.Close()
+	if o := postTo(gone.URL, true); o.Arrived || !strings.Contains(o.Error, "refused") {
+		t.Errorf("nobody there: %+v", o)
+	}
+	// The dialer's check is asked by itself: a broken one must not let this test reach a metadata service.
+	if err := guard(true)("tcp4", "169.254.169.254:80", nil); err == nil || !strings.Contains(err.Error(), "nothing is posted to") {
+		t.Errorf("metadata: %v", err)
 	}
 	secure := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a certificate of nobody was taken") }))
 	secure.Config.ErrorLog = log.New(io.Discard, "", 0)
