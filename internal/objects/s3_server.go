@@ -529,14 +529,14 @@ func (c *call) atMost(name string, most int) (int, error) {
 
 // count reads a parameter, or a header of S3, that is a number.
 func (c *call) count(name string, otherwise int) (int, error) {
-	text := c.param(name)
+	text, bits := c.param(name), 32
 	if strings.HasPrefix(name, amz) {
-		text = c.header(name)
+		text, bits = c.header(name), strconv.IntSize
 	}
 	if text == "" {
 		return otherwise, nil
 	}
-	n, err := strconv.ParseInt(text, 10, 32)
+	n, err := strconv.ParseInt(text, 10, bits)
 	if err != nil || n < 0 {
 		return 0, fail(InvalidArgument, "%s must be a number that is not negative", name)
 	}

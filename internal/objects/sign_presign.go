@@ -35,26 +35,6 @@ type Presigner struct {
 	ring *keyring // nil remembers nothing
 }
 
-// Ask is what a presigned URL is to be good for.
-type Ask struct {
-	Method  string // GET, PUT or HEAD
-	Base    string // http://host[:port] or https://…, no path
-	Bucket  string
-	Key     string
-	Expires time.Duration // whole seconds, 1 s to 7 days
-	Fence   uint64        // 0: none
-	At      time.Time
-}
-
-// URL signs. The URL is path style: {base}/{bucket}/{key}?X-Amz-….
-func (p *Presigner) URL(a Ask) (string, error) {
-	s, err := p.signer(a.Base, a.Bucket, a.At)
-	if err != nil {
-		return "", err
-	}
-	return s.URL(a.Method, a.Key, a.Expires, a.Fence)
-}
-
 // Signer signs for one moment, one bucket and one way to reach it: an answer has a URL or two for each picture.
 type Signer struct {
 	AccessKey string // that it signs with
