@@ -26,7 +26,7 @@ const module = "github.com/akfldk1028/stoker/"
 var rooms = map[string][]string{
 	"handlers": {"queue", "node", "fsm", "store", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/oidc", "internal/payment", "internal/query", "internal/webhook"},
 	"queue":    {"node", "fsm", "store"},
-	"node":     {"fsm", "store", "internal/pki"},
+	"node":     {"fsm", "store", "client", "internal/pki"},
 	"fsm":      {"store"},
 	"store":    {},
 	"client":   {},

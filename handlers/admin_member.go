@@ -110,25 +110,8 @@ var saneNode = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 // adminMembers shows the members as this node sees them. It asks nobody, so that
 // it answers when the cluster does not.
 func (s *Server) adminMembers(*call, nothing) (client.Members, error) {
-	n, pilot := s.node.Status(), s.node.Autopilot()
-	out := client.Members{Leader: n.Leader, Node: n.ID, Autopilot: client.Autopilot{
-		Healthy: pilot.Healthy, Voters: pilot.Voters, Alive: pilot.Alive, Quorum: pilot.Quorum, Tolerance: pilot.Tolerance,
-		Failed: pilot.Failed, Behind: pilot.Behind, Learners: pilot.Learners, RemoveDeadAfterS: int64(pilot.RemoveDeadAfter / time.Second),
-	}}
-	out.Members = mapped(n.Members, memberOf)
-	return out, nil
-}
-
-func memberOf(m node.MemberStatus) client.Member {
-	contact := int64(-1)
-	if m.Contact >= 0 {
-		contact = int64(m.Contact / time.Millisecond)
-	}
-	return client.Member{
-		ID: m.ID, Cluster: m.Addr, HTTP: m.HTTP, Role: m.Role, Voter: m.Voter, Draining: m.Drain, Since: stampOrNone(m.Since), Alive: m.Alive,
-		Version: m.Version, Index: m.Index, Lag: m.Lag, ContactMS: contact,
-		OffsetMS: int64(m.Offset / time.Millisecond), Clock: m.Clock, Hash: m.Hash, HashAt: m.HashAt, DiskFree: m.Free, Room: m.Room,
-	}
+	n := s.node.Status()
+	return client.Members{Leader: n.Leader, Node: n.Node, Members: n.Members, Autopilot: s.node.Autopilot()}, nil
 }
 
 // memberID is a node's id in a path. What cannot be one is not found.
@@ -244,18 +227,15 @@ func (s *Server) serveStatus(w http.ResponseWriter, r *http.Request) {
 
 // status waits for no other node longer than for a moment, so that it answers when the cluster does not.
 func (s *Server) status(ctx context.Context, v *fsm.View) client.ClusterStatus {
-	n, counts := s.node.Status(), v.Counts()
-	out := client.ClusterStatus{
-		ClusterID: v.ClusterID(), Epoch: n.Epoch, Version: n.Version, Node: n.ID, Role: n.Role,
-		Leader: n.Leader, Term: n.Term, Index: n.Index, Commit: n.Commit, LastLog: n.LastLog,
-		Hash: n.Hash, HashAt: n.HashAt, LogBytes: n.LogBytes, Bytes: n.Bytes,
-		Queue:   client.QueueSummary{Ready: counts.Ready, Leases: counts.Live, Dead: counts.Dead, Waiters: s.waiters(ctx, n.Role)},
-		Objects: s.storeStatus(ctx), Webhooks: troubled(v),
+	out, counts := s.node.Status(), v.Counts()
+	out.Queue = client.QueueSummary{Ready: counts.Ready, Leases: counts.Live, Dead: counts.Dead}
+	if out.Role == "leader" { // polls are parked nowhere else
+		out.Queue.Waiters = s.depth(ctx).Waiters
 	}
+	out.ClusterID, out.Objects, out.Webhooks = v.ClusterID(), s.storeStatus(ctx), troubled(v)
 	if sizes := archive.SizesOf(v); sizes.Segments > 0 {
 		out.Archive = (*client.ArchiveSizes)(&sizes)
 	}
-	out.Members = mapped(n.Members, memberOf)
 	out.Problems = s.problems(v, out)
 	return out
 }
@@ -274,26 +254,10 @@ func (s *Server) depth(ctx context.Context) queue.Depth {
 	return d
 }
 
-// waiters counts the polls that are parked here, which is none unless this node leads.
-func (s *Server) waiters(ctx context.Context, role string) int {
-	if role != "leader" {
-		return 0
-	}
-	return s.depth(ctx).Waiters
-}
-
 // adminUpgrade shows which versions the nodes run and what holds the cluster back.
 // It asks nobody.
 func (s *Server) adminUpgrade(*call, nothing) (client.Upgrade, error) {
-	now := s.node.Upgrade()
-	out := client.Upgrade{Level: now.Level, Newest: now.Newest}
-	for _, n := range now.Nodes {
-		out.Nodes = append(out.Nodes, client.NodeVersion(n))
-	}
-	for _, n := range now.Missing {
-		out.Missing = append(out.Missing, client.NodeBehind(n))
-	}
-	return out, nil
+	return s.node.Upgrade(), nil
 }
 
 // adminFinalize raises the cluster's feature level when every node understands it.
@@ -306,34 +270,17 @@ func (s *Server) adminFinalize(c *call, _ nothing) (out client.FeatureLevel, err
 	return client.FeatureLevel{Level: a.Level}, err
 }
 
-func alarmOf(a fsm.Alarm) client.Alarm {
-	return client.Alarm{Kind: string(a.Kind), Index: a.Index, Nodes: a.Nodes, Why: a.Why, At: stamp(a.At), By: a.By}
-}
-
 type verifying struct {
 	Scrub bool `query:"scrub" schema:"string" doc:"true: every node reads all its rows first"`
 }
 
 // adminVerify has every node show its hashes and, with ?scrub=true, read its rows.
 func (s *Server) adminVerify(c *call, in verifying) (client.Verification, error) {
-	v := s.node.Verify(c, in.Scrub)
-	out := client.Verification{At: v.At, Majority: v.Majority, Odd: v.Odd, First: v.First, LastEqual: v.LastEqual, Unclear: v.Unclear}
-	for _, n := range v.Nodes {
-		read := client.Scrub{Index: n.Scrub.Index, Rows: n.Scrub.Rows, TookNS: n.Scrub.Took, Wrong: n.Scrub.Wrong}
-		if at := n.Scrub.At; !at.IsZero() {
-			read.At = &at
-		}
-		out.Nodes = append(out.Nodes, client.NodeProof{ID: n.ID, Version: n.Version, Alive: n.Alive, Index: n.Index, Hash: n.Hash, Scrub: read, Silent: n.Silent, Clock: n.Clock})
-	}
-	for _, e := range v.Entries {
-		out.Entries = append(out.Entries, client.LogEntry(e))
-	}
-	out.Alarms = mapped(v.Alarms, alarmOf)
-	return out, nil
+	return s.node.Verify(c, in.Scrub), nil
 }
 
 // adminClearAlarm lets the cluster spend again.
 func (s *Server) adminClearAlarm(c *call, _ nothing) (client.AlarmCleared, error) {
 	a, err := apply(c, fsm.ClearAlarm{Kind: fsm.Divergence})
-	return client.AlarmCleared{Cleared: alarmOf(a)}, err
+	return client.AlarmCleared{Cleared: node.AlarmOf(a)}, err
 }

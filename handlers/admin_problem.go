@@ -15,7 +15,6 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/history"
-	"github.com/akfldk1028/stoker/node"
 )
 
 // How bad a problem is.
@@ -68,7 +67,7 @@ func problem(code string, values ...string) client.Problem {
 // facts are what problems are found in.
 type facts struct {
 	status    client.ClusterStatus
-	pilot     node.AutopilotReport
+	pilot     client.Autopilot
 	alarms    []fsm.Alarm
 	ends      map[string]time.Time // of certificates, by node
 	waiting   []waitingPreset

@@ -9,7 +9,6 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/history"
-	"github.com/akfldk1028/stoker/node"
 )
 
 // TestProblems: each fault is named, with its remedy, and a healthy cluster has none.
@@ -22,7 +21,7 @@ func TestProblems(t *testing.T) {
 				{ID: "n2", Voter: true, Alive: true, Version: "v1", Room: "ample"},
 				{ID: "n3", Voter: true, Alive: true, Version: "v1", Room: "ample"},
 			}, Queue: client.QueueSummary{Leases: 2}},
-			pilot: node.AutopilotReport{Voters: 3, Alive: 3, Quorum: 2, Tolerance: 1},
+			pilot: client.Autopilot{Voters: 3, Alive: 3, Quorum: 2, Tolerance: 1},
 			ends:  map[string]time.Time{"n1": now.Add(300 * 24 * time.Hour)}, scheduled: true,
 			backups: []fsm.Backup{{At: now.Add(-time.Hour).UnixNano()}}, level: 5, newest: 5, now: now,
 		}
@@ -92,7 +91,7 @@ func TestProblems(t *testing.T) {
 
 // TestProblems_worstFirst: what stops users stands above what is good to know.
 func TestProblems_worstFirst(t *testing.T) {
-	f := facts{status: client.ClusterStatus{Queue: client.QueueSummary{Dead: 3, Leases: 1}, Webhooks: []client.WebhookTrouble{{Name: "shop"}}}, pilot: node.AutopilotReport{Quorum: 1, Alive: 1}}
+	f := facts{status: client.ClusterStatus{Queue: client.QueueSummary{Dead: 3, Leases: 1}, Webhooks: []client.WebhookTrouble{{Name: "shop"}}}, pilot: client.Autopilot{Quorum: 1, Alive: 1}}
 	var levels []string
 	for _, p := range f.problems() {
 		levels = append(levels, p.Level)

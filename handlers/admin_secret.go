@@ -200,15 +200,7 @@ var certificateRoutes = []route{
 
 // adminCertificates shows whose certificate ends when, and how far a new CA is.
 func (s *Server) adminCertificates(*call, nothing) (client.Certificates, error) {
-	now := s.node.Certificates()
-	out := client.Certificates{
-		CA: now.CA, CANotAfter: now.CANotAfter, CAPEM: now.CAPEM, Phase: string(now.Phase), Next: now.Next, Since: now.Since,
-		Without: now.Without, WaitingFor: now.WaitingFor,
-	}
-	for _, n := range now.Nodes {
-		out.Nodes = append(out.Nodes, client.NodeCertificate(n))
-	}
-	return out, nil
+	return s.node.Certificates(), nil
 }
 
 // adminRotateCA has a new CA take over, or changes whom it does not wait for.

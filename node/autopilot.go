@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 )
 
@@ -168,23 +169,10 @@ func (n *Node) await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// AutopilotReport is how the members are, as this node sees them; the leader's
-// word counts.
-type AutopilotReport struct {
-	Healthy         bool          `json:"healthy"`   // every voter answers and keeps up
-	Voters          int           `json:"voters"`    // seats with a vote
-	Alive           int           `json:"alive"`     // of these, those that answer
-	Quorum          int           `json:"quorum"`    // of these that are needed
-	Tolerance       int           `json:"tolerance"` // voters that may fail from now on; 0 also when there is no quorum
-	Failed          []string      `json:"failed"`    // voters that do not answer
-	Behind          []string      `json:"behind"`    // voters that answer and do not keep up
-	Learners        []string      `json:"learners"`  // seats without a vote
-	RemoveDeadAfter time.Duration `json:"-"`         // 0: dead voters stay
-}
-
-// Autopilot gathers. It asks nobody: of the others it says what they last said.
-func (n *Node) Autopilot() AutopilotReport {
-	a := AutopilotReport{Failed: []string{}, Behind: []string{}, Learners: []string{}, RemoveDeadAfter: time.Duration(peek(n, (*fsm.View).Autopilot).RemoveDeadAfter)}
+// Autopilot is how the members are, as this node sees them; the leader's word counts.
+// It asks nobody: of the others it says what they last said.
+func (n *Node) Autopilot() client.Autopilot {
+	a := client.Autopilot{RemoveDeadAfterS: peek(n, (*fsm.View).Autopilot).RemoveDeadAfter / int64(time.Second)}
 	for _, s := range n.roster.all() {
 		h, alive := n.peers.get(s.ID)
 		switch {

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
 	"github.com/akfldk1028/stoker/store"
@@ -173,30 +174,6 @@ func (n *Node) IssueCertificate(ctx context.Context, request []byte, id string, 
 	return certPEM, n.cfg.TLS.trustedPEM(), nil
 }
 
-// Certificates is how the cluster stands with its certificates.
-type Certificates struct {
-	CA         string        `json:"ca"` // fingerprint of the one that signs; "": the cluster has none of its own
-	CANotAfter *time.Time    `json:"ca_not_after"`
-	CAPEM      string        `json:"ca_pem"`      // all that are believed on this node
-	Phase      fsm.Phase     `json:"phase"`       // of a new CA; "settled" when none is taking over
-	Next       string        `json:"next"`        // fingerprint of the one that is taking over
-	Since      *time.Time    `json:"since"`       // of the phase; null while no CA was ever replaced
-	Without    []string      `json:"without"`     // members that are not waited for
-	WaitingFor []string      `json:"waiting_for"` // members that are
-	Nodes      []Certificate `json:"nodes"`
-}
-
-// Certificate is a member's, as it said of itself.
-type Certificate struct {
-	ID       string     `json:"id"`
-	Alive    bool       `json:"alive"`
-	Subject  string     `json:"subject"`
-	Serial   string     `json:"serial"`    // hex
-	Issuer   string     `json:"issuer"`    // fingerprint of the CA
-	NotAfter *time.Time `json:"not_after"` // null for a member that was never heard of
-	Trusts   []string   `json:"trusts"`    // fingerprints of CAs
-}
-
 // certified is a certificate in a report.
 func (c *credentials) certified() (der []byte, issuer string, trusts []string) {
 	if len(c.cert.Certificate) > 0 {
@@ -212,27 +189,23 @@ func (c *credentials) certified() (der []byte, issuer string, trusts []string) {
 }
 
 // Certificates gathers. It asks nobody: of the others it says what they last said.
-func (n *Node) Certificates() Certificates {
+func (n *Node) Certificates() client.Certificates {
 	t, rotated := n.trust()
-	out := Certificates{
-		Phase: fsm.Settled, CAPEM: string(n.cfg.TLS.trustedPEM()),
-		Without: []string{}, WaitingFor: []string{}, Nodes: []Certificate{},
-	}
+	out := client.Certificates{Phase: string(fsm.Settled), CAPEM: string(n.cfg.TLS.trustedPEM())}
 	if ca, err := n.authority(); err == nil {
 		out.CA, out.CANotAfter = pki.Fingerprint(ca.Cert), &ca.Cert.NotAfter
 	}
 	if rotated {
-		since := time.Unix(0, t.Since).UTC()
-		out.Phase, out.Since = t.Phase, &since
+		out.Phase, out.Since = string(t.Phase), new(time.Unix(0, t.Since).UTC())
 		if t.Phase != fsm.Settled {
 			out.Next = fsm.AuthorityID(t.CA)
-			out.Without = append(out.Without, t.Without...)
-			out.WaitingFor = append(out.WaitingFor, n.late(t)...)
+			out.Without = slices.Clone(t.Without)
+			out.WaitingFor = n.late(t)
 		}
 	}
 	for _, s := range n.Members() {
 		r, fresh := n.heardOf(s.ID)
-		c := Certificate{ID: s.ID, Alive: fresh, Issuer: r.Issuer, Trusts: append([]string{}, r.Trusts...)}
+		c := client.NodeCertificate{ID: s.ID, Alive: fresh, Issuer: r.Issuer, Trusts: slices.Clone(r.Trusts)}
 		if leaf, err := x509.ParseCertificate(r.Cert); err == nil {
 			c.Subject, c.Serial, c.NotAfter = leaf.Subject.String(), leaf.SerialNumber.Text(16), &leaf.NotAfter
 		}

@@ -253,7 +253,7 @@ func TestRotateCA_UnderLoadWithARestartInEachPhase(t *testing.T) {
 				<-done
 				for _, n := range c.others("") {
 					c.mustCredits(n, startCredits+granted.Load())
-					if s := n.Certificates(); s.CA == old || s.Phase != fsm.Settled || len(s.WaitingFor) > 0 {
+					if s := n.Certificates(); s.CA == old || s.Phase != string(fsm.Settled) || len(s.WaitingFor) > 0 {
 						t.Errorf("%s: %+v", n.cfg.ID, s)
 					}
 				}
@@ -306,7 +306,7 @@ func TestRotateCA_WaitsForANodeThatIsDownOrGoesWithoutIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if s := n.Certificates(); s.Phase != fsm.Trusting || !slices.Equal(s.WaitingFor, []string{"n3"}) {
+		if s := n.Certificates(); s.Phase != string(fsm.Trusting) || !slices.Equal(s.WaitingFor, []string{"n3"}) {
 			t.Errorf("it should wait for n3: %+v", s)
 		}
 		if _, err := n.RotateCA(t.Context(), []string{"n3"}); err != nil {
@@ -355,7 +355,7 @@ func TestRotateCA_BeginsByItselfBeforeTheCARunsOut(t *testing.T) {
 	inCluster(t, keptFor(life), []string{"n1"}, func(t *testing.T, c *cluster) {
 		n := c.node("n1")
 		for range 90 { // it looks once an hour
-			if s := n.Certificates(); s.Since != nil && s.Phase == fsm.Settled {
+			if s := n.Certificates(); s.Since != nil && s.Phase == string(fsm.Settled) {
 				return
 			}
 			time.Sleep(time.Minute)

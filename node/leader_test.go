@@ -140,7 +140,7 @@ func TestStatus_TellsWhoLeadsAndHowFarEachIs(t *testing.T) {
 			switch {
 			case !m.Alive:
 				dead++
-				if m.Lag < 10 || m.Contact < 5*time.Second {
+				if m.Lag < 10 || m.ContactMS < 5000 {
 					t.Errorf("a dead member: %+v", m)
 				}
 			case m.Lag != 0 || m.Hash != s.Hash:

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 )
 
@@ -62,43 +63,21 @@ func (n *Node) firstLevel(ctx context.Context) uint64 {
 	}
 }
 
-// Upgrade is where a cluster stands between two versions.
-type Upgrade struct {
-	Level   uint64          `json:"level"`  // the cluster's feature level
-	Newest  uint64          `json:"newest"` // the level that this node's binary understands
-	Nodes   []NodeVersion   `json:"nodes"`
-	Missing []UpgradeNeeded `json:"missing"` // what stands between the cluster and Newest; empty: finalize does it, or it is done
-}
-
-// NodeVersion is the binary a node runs.
-type NodeVersion struct {
-	ID      string `json:"id"`
-	Version string `json:"version"` // "" while it was never heard
-	Level   uint64 `json:"level"`   // what it understands; 0 while it was never heard
-	Alive   bool   `json:"alive"`   // it answered lately
-}
-
-// UpgradeNeeded is a node that holds the upgrade up, and why.
-type UpgradeNeeded struct {
-	ID  string `json:"id"`
-	Why string `json:"why"`
-}
-
 // Upgrade gathers. It asks nobody: of the others it says what they last said.
-func (n *Node) Upgrade() Upgrade {
-	u := Upgrade{Level: n.machine.Level(), Newest: n.cfg.level, Nodes: []NodeVersion{}, Missing: []UpgradeNeeded{}}
+func (n *Node) Upgrade() client.Upgrade {
+	u := client.Upgrade{Level: n.machine.Level(), Newest: n.cfg.level}
 	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
 		id := string(s.ID)
 		h, alive := n.heardOf(id)
-		v := NodeVersion{ID: id, Version: h.Version, Level: h.level(), Alive: alive}
+		v := client.NodeVersion{ID: id, Version: h.Version, Level: h.level(), Alive: alive}
 		u.Nodes = append(u.Nodes, v)
 		switch {
 		case v.Level == 0:
-			u.Missing = append(u.Missing, UpgradeNeeded{id, "it was not heard since this node started"})
+			u.Missing = append(u.Missing, client.NodeBehind{ID: id, Why: "it was not heard since this node started"})
 		case !alive:
-			u.Missing = append(u.Missing, UpgradeNeeded{id, "it does not answer"})
+			u.Missing = append(u.Missing, client.NodeBehind{ID: id, Why: "it does not answer"})
 		case v.Level < u.Newest:
-			u.Missing = append(u.Missing, UpgradeNeeded{id, fmt.Sprintf("its version %s understands level %d", v.Version, v.Level)})
+			u.Missing = append(u.Missing, client.NodeBehind{ID: id, Why: fmt.Sprintf("its version %s understands level %d", v.Version, v.Level)})
 		}
 	}
 	sort.Slice(u.Nodes, func(i, j int) bool { return u.Nodes[i].ID < u.Nodes[j].ID })

@@ -36,7 +36,7 @@ func TestLevel_newCluster(t *testing.T) {
 				t.Errorf("at %s: %v", id, err)
 			}
 		}
-		if s := c.node("n1").Status(); s.Level != fsm.Level {
+		if s := c.node("n1").Upgrade(); s.Level != fsm.Level {
 			t.Errorf("the cluster is at level %d", s.Level)
 		}
 	})

@@ -278,18 +278,18 @@ const pathMembers = "/node/members"
 // LastCopy: pictures would be lost with the member that is to be removed.
 const LastCopy fsm.Code = "LAST_COPY"
 
-// Removal says what taking a member's seat does.
+// Removal is a client.Removal as the leader sends it to another node.
 type Removal struct {
-	ID        string `json:"id" cbor:"1,keyasint"`
-	Voter     bool   `json:"voter" cbor:"2,keyasint"`     // it has a vote now
-	Leads     bool   `json:"leads" cbor:"3,keyasint"`     // it leads now and hands over first
-	Voters    int    `json:"voters" cbor:"4,keyasint"`    // afterwards
-	Alive     int    `json:"alive" cbor:"5,keyasint"`     // of these, as the leader sees them
-	Quorum    int    `json:"quorum" cbor:"6,keyasint"`    // of these that are needed
-	Tolerance int    `json:"tolerance" cbor:"7,keyasint"` // of these that may fail
-	Pictures  int    `json:"pictures" cbor:"8,keyasint"`  // objects of which it has the only copy
-	Refused   string `json:"refused" cbor:"9,keyasint"`   // why it is not done; "" if it may be
-	Done      bool   `json:"done" cbor:"10,keyasint"`     // false: only looked at
+	ID        string `cbor:"1,keyasint"`
+	Voter     bool   `cbor:"2,keyasint"`  // it has a vote now
+	Leads     bool   `cbor:"3,keyasint"`  // it leads now and hands over first
+	Voters    int    `cbor:"4,keyasint"`  // afterwards
+	Alive     int    `cbor:"5,keyasint"`  // of these, as the leader sees them
+	Quorum    int    `cbor:"6,keyasint"`  // of these that are needed
+	Tolerance int    `cbor:"7,keyasint"`  // of these that may fail
+	Pictures  int    `cbor:"8,keyasint"`  // objects of which it has the only copy
+	Refused   string `cbor:"9,keyasint"`  // why it is not done; "" if it may be
+	Done      bool   `cbor:"10,keyasint"` // false: only looked at
 }
 
 // order is what a node has the leader do about members.

@@ -176,17 +176,18 @@ func (n *Node) collect(to scrape) {
 	to.counter("stoker_state_hash_mismatches_total", "Those of them that were not this node's. It must stay 0.", float64(found.Mismatches))
 	to.counter("stoker_state_scrubs_total", "Walks through this node's own rows.", float64(found.Scrubs))
 	to.counter("stoker_state_scrubs_rotten_total", "Those that found a row to be wrong. It must stay 0.", float64(found.Rotten))
-	to.labeled("stoker_node_info", "1, with the node's id and the version of its binary.", 1, prometheus.Labels{"node": s.ID, "version": s.Version})
+	to.labeled("stoker_node_info", "1, with the node's id and the version of its binary.", 1, prometheus.Labels{"node": s.Node, "version": s.Version})
 	to.labeled("stoker_alarm", "1 while an alarm of the kind stands: nothing is spent then.", one(diverged), prometheus.Labels{"kind": string(fsm.Divergence)})
 	for _, m := range s.Members {
 		member := prometheus.Labels{"member": m.ID}
 		to.labeled("stoker_member_alive", "1 if the member has answered this node lately.", one(m.Alive), member)
 		to.labeled("stoker_member_voter", "1 if the member has a vote.", one(m.Voter), member)
-		if m.Contact < 0 {
+		if m.ContactMS < 0 {
 			continue // never heard of: nothing is known of its log and clock
 		}
 		to.labeled("stoker_member_lag_entries", "Entries that the member's machine is behind the furthest one known.", float64(m.Lag), member)
-		to.labeled("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", m.Offset.Seconds(), member)
+		offset, _ := n.ClockOff(m.ID) // finer than m.OffsetMS
+		to.labeled("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", offset.Seconds(), member)
 	}
 }
 

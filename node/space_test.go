@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 )
 
@@ -107,7 +108,7 @@ func TestSpace_AFullFollowerFallsBehindAndCatchesUp(t *testing.T) {
 		}
 		c.mustCredits(lead, 41)
 		for _, n := range c.others(late.cfg.ID) {
-			if m := memberOf(n, late.cfg.ID); m.Room != "full" || m.Free != noRoom<<20 {
+			if m := memberOf(n, late.cfg.ID); m.Room != "full" || m.DiskFree != noRoom<<20 {
 				t.Errorf("%s shows %+v", n.cfg.ID, m)
 			}
 		}
@@ -140,7 +141,7 @@ func TestSpace_ALogWithoutRoomForASegmentIsStuck(t *testing.T) {
 	}
 }
 
-func memberOf(n *Node, id string) (out MemberStatus) {
+func memberOf(n *Node, id string) (out client.Member) {
 	for _, m := range n.Status().Members {
 		if m.ID == id {
 			out = m

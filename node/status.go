@@ -12,49 +12,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/fsm"
 )
-
-// Status is what an operator asks a node first.
-type Status struct {
-	ID       string         `json:"id"`
-	Version  string         `json:"version"`
-	Role     string         `json:"role"`   // leader, follower, candidate, shutdown
-	Leader   string         `json:"leader"` // "" while none is known
-	Term     uint64         `json:"term"`
-	Index    uint64         `json:"index"` // of the machine
-	Commit   uint64         `json:"commit"`
-	LastLog  uint64         `json:"last_log"`
-	Epoch    uint64         `json:"epoch"`
-	Level    uint64         `json:"level"`   // the cluster's feature level
-	Hash     string         `json:"hash"`    // of the machine, at HashAt
-	HashAt   uint64         `json:"hash_at"` // equal indexes must show equal hashes on all nodes
-	LogBytes int64          `json:"log_bytes"`
-	Bytes    int64          `json:"state_bytes"`
-	Members  []MemberStatus `json:"members"`
-}
-
-// MemberStatus is a member as this node sees it.
-type MemberStatus struct {
-	ID      string        `json:"id"`
-	Addr    string        `json:"addr"`
-	HTTP    string        `json:"http"`
-	Voter   bool          `json:"voter"`
-	Drain   bool          `json:"draining"`
-	Since   int64         `json:"since"` // when it was first heard of, wall clock, ns; 0: not known
-	Alive   bool          `json:"alive"` // it answered lately
-	Role    string        `json:"role"`
-	Version string        `json:"version"`
-	Level   uint64        `json:"level"` // the feature level its binary understands; 0: never heard
-	Index   uint64        `json:"index"`
-	Lag     uint64        `json:"lag"`          // entries behind the furthest member known
-	Contact time.Duration `json:"last_contact"` // since it was last heard of, ns; -1: never
-	Offset  time.Duration `json:"clock_offset"` // its wall clock against the cluster's, ns
-	Clock   string        `json:"clock"`        // what is wrong with it, in words; "": nothing
-	Hash    string        `json:"hash"`
-	HashAt  uint64        `json:"hash_at"`
-	Free    int64         `json:"disk_free"` // bytes on its data folder's disk
-	Room    string        `json:"room"`      // ample, low, full: what that means there
-}
 
 // Leader is whom this node takes for the leader.
 func (n *Node) Leader() (id string, ok bool) {
@@ -62,16 +23,13 @@ func (n *Node) Leader() (id string, ok bool) {
 	return id, id != ""
 }
 
-// Status gathers. It asks nobody: of the others it says what they last said.
-func (n *Node) Status() Status {
+// Status fills in what a node knows of itself and the members. It asks nobody: of the others it says what they last said.
+func (n *Node) Status() client.ClusterStatus {
 	own := n.report()
-	v := n.machine.View()
-	epoch, level := v.Epoch(), v.Level()
-	v.Close()
 	leader, _ := n.Leader()
-	s := Status{
-		ID: own.ID, Version: own.Version, Role: own.Role, Leader: leader, Term: own.Term,
-		Index: own.Index, Commit: n.raft.CommitIndex(), LastLog: n.raft.LastIndex(), Epoch: epoch, Level: level,
+	s := client.ClusterStatus{
+		Node: own.ID, Version: own.Version, Role: own.Role, Leader: leader, Term: own.Term,
+		Index: own.Index, Commit: n.raft.CommitIndex(), LastLog: n.raft.LastIndex(), Epoch: peek(n, (*fsm.View).Epoch),
 		Hash: hex.EncodeToString(own.Hash), HashAt: own.HashAt,
 		LogBytes: folderBytes(filepath.Join(n.cfg.Dir, raftDir)), Bytes: folderBytes(filepath.Join(n.cfg.Dir, stateDir)),
 	}
@@ -81,25 +39,31 @@ func (n *Node) Status() Status {
 		if m.ID == n.cfg.ID {
 			h, alive = heard{report: own, at: time.Now()}, true
 		}
-		contact := time.Duration(-1)
-		if !h.at.IsZero() {
-			contact = time.Since(h.at)
-		}
 		offset, _ := n.ClockOff(m.ID)
 		top = max(top, h.Index)
-		s.Members = append(s.Members, MemberStatus{
-			ID: m.ID, Addr: m.Addr, HTTP: m.HTTP, Voter: m.Voter, Drain: m.Draining, Since: m.Since, Alive: alive,
-			Role: h.Role, Version: h.Version, Level: h.level(), Index: h.Index,
-			Contact: contact, Offset: offset, Clock: n.ClockTrouble(m.ID),
+		member := client.Member{
+			ID: m.ID, Cluster: m.Addr, HTTP: m.HTTP, Voter: m.Voter, Draining: m.Draining, Alive: alive,
+			Role: h.Role, Version: h.Version, Index: h.Index,
+			ContactMS: -1, OffsetMS: offset.Milliseconds(), Clock: n.ClockTrouble(m.ID),
 			Hash: hex.EncodeToString(h.Hash), HashAt: h.HashAt,
-			Free: h.Free, Room: h.Room.String(),
-		})
+			DiskFree: h.Free, Room: h.Room.String(),
+		}
+		if !h.at.IsZero() {
+			member.ContactMS = time.Since(h.at).Milliseconds()
+		}
+		if m.Since != 0 {
+			member.Since = new(stamp(m.Since))
+		}
+		s.Members = append(s.Members, member)
 	}
 	for i := range s.Members {
 		s.Members[i].Lag = top - s.Members[i].Index
 	}
 	return s
 }
+
+// stamp is a wall clock reading in nanoseconds as the API shows it.
+func stamp(ns int64) time.Time { return time.UnixMilli(ns / int64(time.Millisecond)).UTC() }
 
 func (n *Node) report() report {
 	at, sum := n.machine.Hash()

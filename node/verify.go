@@ -18,43 +18,15 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/store"
 )
 
-// Verification is the members' states held against each other.
-type Verification struct {
-	At    uint64      `json:"at"` // the newest entry whose hash every member that answered remembers; 0: there is none
-	Nodes []NodeProof `json:"nodes"`
-
-	Majority []string `json:"majority"` // the members that agree, when they are a quorum of the voters
-	Odd      []string `json:"odd"`      // those who differ, and those whose rows are wrong; all, when no majority agrees
-	First    uint64   `json:"first"`    // the first entry behind which hashes differ, as far as is remembered
-	// LastEqual is the last entry before First behind which they were equal; 0 when
-	// none is remembered. When nothing lies between the two, First is the culprit.
-	LastEqual uint64      `json:"last_equal"`
-	Entries   []EntryTold `json:"entries"` // what stands in the log after LastEqual, up to First
-	Alarms    []fsm.Alarm `json:"-"`
-	Unclear   string      `json:"unclear"` // why nothing can be said of some; "" when all could be compared
-}
-
-// NodeProof is what one member showed.
-type NodeProof struct {
-	ID      string `json:"id"`
-	Version string `json:"version"`
-	Alive   bool   `json:"alive"` // it answered
-	Index   uint64 `json:"index"`
-	Hash    string `json:"hash"` // at Verification.At
-	Scrub   Scrub  `json:"scrub"`
-	Silent  string `json:"silent"`          // why it showed nothing
-	Clock   string `json:"clock,omitempty"` // what is wrong with its wall clock; "": nothing
-	trail   []fsm.Footprint
-}
-
-// EntryTold is an entry of the log in words.
-type EntryTold struct {
-	Index    uint64   `json:"index"`
-	Commands []string `json:"commands"`
+// verification is a client.Verification while it is made.
+type verification struct {
+	client.Verification
+	trails [][]fsm.Footprint // of Nodes, in their order
 }
 
 // The most that is told of the entries in question.
@@ -93,29 +65,36 @@ func (n *Node) serveProof(w http.ResponseWriter, r *http.Request) {
 
 // Verify asks every member for what it remembers of its running hash and holds
 // them against each other; with scrub each reads all its rows first.
-func (n *Node) Verify(ctx context.Context, scrub bool) Verification {
-	v := Verification{Majority: []string{}, Odd: []string{}, Entries: []EntryTold{}}
+func (n *Node) Verify(ctx context.Context, scrub bool) client.Verification {
 	seats := n.roster.all()
-	v.Nodes = make([]NodeProof, len(seats))
+	v := verification{trails: make([][]fsm.Footprint, len(seats))}
+	v.Nodes = make([]client.NodeProof, len(seats))
 	var wg sync.WaitGroup
 	for i, s := range seats {
-		wg.Go(func() { v.Nodes[i] = n.askProof(ctx, s.ID, scrub) })
+		wg.Go(func() { v.Nodes[i], v.trails[i] = n.askProof(ctx, s.ID, scrub) })
 	}
 	wg.Wait()
 	v.group(seats)
 	v.locate()
-	v.Alarms = peek(n, (*fsm.View).Alarms)
+	for _, a := range peek(n, (*fsm.View).Alarms) {
+		v.Alarms = append(v.Alarms, AlarmOf(a))
+	}
 	if first, after := v.First, v.LastEqual; first > 0 {
 		v.Entries = n.told(after, first)
 	} else if len(v.Alarms) > 0 { // who was wrong is gone; what it was about is in the log
 		v.Entries = n.told(v.Alarms[0].Index-1, v.Alarms[0].Index)
 	}
-	return v
+	return v.Verification
 }
 
-func (n *Node) askProof(ctx context.Context, id string, scrub bool) NodeProof {
+// AlarmOf is an alarm as the API shows it.
+func AlarmOf(a fsm.Alarm) client.Alarm {
+	return client.Alarm{Kind: string(a.Kind), Index: a.Index, Nodes: a.Nodes, Why: a.Why, At: stamp(a.At), By: a.By}
+}
+
+func (n *Node) askProof(ctx context.Context, id string, scrub bool) (client.NodeProof, []fsm.Footprint) {
 	h, _ := n.peers.get(id)
-	out := NodeProof{ID: id, Version: h.Version, Clock: n.ClockTrouble(id)}
+	out := client.NodeProof{ID: id, Version: h.Version, Clock: n.ClockTrouble(id)}
 	var p proof
 	var err error
 	if id == n.cfg.ID {
@@ -131,13 +110,17 @@ func (n *Node) askProof(ctx context.Context, id string, scrub bool) NodeProof {
 	}
 	if err != nil {
 		out.Silent = err.Error()
-		return out
+		return out, nil
 	}
-	out.Alive, out.Version, out.Scrub, out.trail = true, p.Version, p.Scrub, p.Trail
+	out.Alive, out.Version = true, p.Version
+	out.Scrub = client.Scrub{Index: p.Scrub.Index, Rows: p.Scrub.Rows, TookNS: p.Scrub.Took, Wrong: p.Scrub.Wrong}
+	if !p.Scrub.At.IsZero() {
+		out.Scrub.At = &p.Scrub.At
+	}
 	if len(p.Trail) > 0 {
 		out.Index = p.Trail[len(p.Trail)-1].Index
 	}
-	return out
+	return out, p.Trail
 }
 
 // hashAt finds an entry in a trail.
@@ -150,26 +133,26 @@ func hashAt(trail []fsm.Footprint, index uint64) ([32]byte, bool) {
 }
 
 // group says who is with whom at the newest entry that all remember.
-func (v *Verification) group(seats []Seat) {
-	var asked []*NodeProof
-	for i := range v.Nodes {
-		if p := &v.Nodes[i]; p.Alive {
-			asked = append(asked, p)
+func (v *verification) group(seats []Seat) {
+	var asked []int // places in Nodes
+	for i, p := range v.Nodes {
+		if p.Alive {
+			asked = append(asked, i)
 		} else {
 			v.Unclear = p.ID + " did not say: " + p.Silent
 		}
-		if v.Nodes[i].Scrub.Wrong != "" {
-			v.Odd = append(v.Odd, v.Nodes[i].ID)
-			v.First = max(v.First, v.Nodes[i].Scrub.Index)
+		if p.Scrub.Wrong != "" {
+			v.Odd = append(v.Odd, p.ID)
+			v.First = max(v.First, p.Scrub.Index)
 		}
 	}
 	if len(asked) == 0 {
 		return
 	}
-	for _, f := range slices.Backward(asked[0].trail) {
+	for _, f := range slices.Backward(v.trails[asked[0]]) {
 		common := true
-		for _, p := range asked[1:] {
-			_, ok := hashAt(p.trail, f.Index)
+		for _, i := range asked[1:] {
+			_, ok := hashAt(v.trails[i], f.Index)
 			common = common && ok
 		}
 		if common {
@@ -182,10 +165,10 @@ func (v *Verification) group(seats []Seat) {
 		return
 	}
 	groups := map[[32]byte][]string{}
-	for _, p := range asked {
-		sum, _ := hashAt(p.trail, v.At)
-		p.Hash = hex.EncodeToString(sum[:])
-		groups[sum] = append(groups[sum], p.ID)
+	for _, i := range asked {
+		sum, _ := hashAt(v.trails[i], v.At)
+		v.Nodes[i].Hash = hex.EncodeToString(sum[:])
+		groups[sum] = append(groups[sum], v.Nodes[i].ID)
 	}
 	for _, ids := range groups {
 		if votes(seats, ids)*2 > votes(seats, nil) {
@@ -195,8 +178,8 @@ func (v *Verification) group(seats []Seat) {
 	if len(groups) == 1 {
 		return
 	}
-	for _, p := range asked {
-		if !slices.Contains(v.Majority, p.ID) && !slices.Contains(v.Odd, p.ID) {
+	for _, i := range asked {
+		if p := v.Nodes[i]; !slices.Contains(v.Majority, p.ID) && !slices.Contains(v.Odd, p.ID) {
 			v.Odd = append(v.Odd, p.ID)
 		}
 	}
@@ -214,10 +197,9 @@ func votes(seats []Seat, ids []string) (n int) {
 
 // locate finds the first entry behind which two of the members differ. Hashes are
 // chained: equal at an entry means equal before it.
-func (v *Verification) locate() {
-	for i := range v.Nodes {
-		for j := range v.Nodes[:i] {
-			a, b := v.Nodes[i].trail, v.Nodes[j].trail
+func (v *verification) locate() {
+	for i, a := range v.trails {
+		for _, b := range v.trails[:i] {
 			var equal uint64
 			for _, f := range a {
 				other, ok := hashAt(b, f.Index)
@@ -238,11 +220,7 @@ func (v *Verification) locate() {
 }
 
 // told reads what stands in this node's log after one entry, up to another.
-func (n *Node) told(after, upTo uint64) []EntryTold {
-	out := []EntryTold{}
-	if upTo == 0 {
-		return out
-	}
+func (n *Node) told(after, upTo uint64) (out []client.LogEntry) {
 	from := max(after+1, upTo-min(upTo, entriesTold)+1)
 	for i := from; i <= upTo; i++ {
 		var l raft.Log
@@ -250,7 +228,7 @@ func (n *Node) told(after, upTo uint64) []EntryTold {
 			continue // truncated below a snapshot
 		}
 		if l.Type == raft.LogCommand {
-			out = append(out, EntryTold{Index: i, Commands: fsm.Entry{Data: l.Data}.Told(commandsTold)})
+			out = append(out, client.LogEntry{Index: i, Commands: fsm.Entry{Data: l.Data}.Told(commandsTold)})
 		}
 	}
 	return out
@@ -427,11 +405,11 @@ const (
 // Scrub is one walk through a node's own rows, held against the digest that its
 // state carries.
 type Scrub struct {
-	Index uint64    `json:"index" cbor:"1,keyasint"` // of the state that was read
-	Rows  int       `json:"rows" cbor:"2,keyasint"`
-	Took  int64     `json:"took_ns" cbor:"3,keyasint"`     // ns
-	At    time.Time `json:"at,omitzero" cbor:"4,keyasint"` // when it ended; zero: there was none
-	Wrong string    `json:"wrong" cbor:"5,keyasint"`       // what is wrong with the rows; "": nothing
+	Index uint64    `cbor:"1,keyasint"` // of the state that was read
+	Rows  int       `cbor:"2,keyasint"`
+	Took  int64     `cbor:"3,keyasint"` // ns
+	At    time.Time `cbor:"4,keyasint"` // when it ended; zero: there was none
+	Wrong string    `cbor:"5,keyasint"` // what is wrong with the rows; "": nothing
 }
 
 // scrub walks until ctx ends. Behind the first walk it looks at the newest snapshot, of which a start reads no more than its head.
