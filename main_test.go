@@ -24,9 +24,9 @@ const module = "github.com/akfldk1028/stoker/"
 // handlers uses stands beside queue. serve wires a node out of all of these. Whoever sees a cluster from outside, the command line and
 // what it is made of, speaks to it through client. The lab measures and attacks all of it.
 var rooms = map[string][]string{
-	"handlers": {"queue", "node", "fsm", "store", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/oidc", "internal/payment", "internal/query", "internal/webhook"},
-	"queue":    {"node", "fsm", "store"},
-	"node":     {"fsm", "store", "client", "internal/pki"},
+	"handlers": {"queue", "node", "fsm", "store", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/oidc", "internal/payment", "internal/query", "internal/webhook", "internal/wake"},
+	"queue":    {"node", "fsm", "store", "internal/wake"},
+	"node":     {"fsm", "store", "client", "internal/pki", "internal/wake"},
 	"fsm":      {"store"},
 	"store":    {},
 	"client":   {},
@@ -45,7 +45,7 @@ var rooms = map[string][]string{
 
 	"internal/serve": {
 		"handlers", "queue", "node", "fsm", "internal/account", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/webhook",
-		"client", "internal/cli", "internal/config", "internal/doctor", "internal/otlp", "internal/setup", "internal/show",
+		"client", "internal/cli", "internal/config", "internal/doctor", "internal/otlp", "internal/setup", "internal/show", "internal/wake",
 	},
 	"internal/doctor":   {"client", "internal/config", "internal/pki", "internal/setup", "internal/show"},
 	"internal/config":   {"internal/textfile"},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/history"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -33,20 +34,13 @@ const pathHistory = "/handlers/history"
 
 // watchHistory keeps a sample of this node's figures every ten seconds.
 func (s *Server) watchHistory() {
-	tick := time.NewTicker(history.HourStep)
-	defer tick.Stop()
-	for {
+	for range wake.Every(s.parked, history.HourStep) {
 		families, err := s.node.Metrics().Gather()
 		if err == nil {
 			err = s.cfg.History.Observe(families, s.node.Now())
 		}
 		if err != nil {
 			s.log.Warn("the figures for the dashboard's charts are not kept", keyError, err)
-		}
-		select {
-		case <-tick.C:
-		case <-s.parked.Done():
-			return
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/history"
+	"github.com/akfldk1028/stoker/node"
 )
 
 // How bad a problem is.
@@ -274,25 +275,17 @@ func (s *Server) problems(v *fsm.View, status client.ClusterStatus) []client.Pro
 	return f.problems()
 }
 
-// problemGauge has the alerts judge as the dashboard and `stoker status` do.
-type problemGauge struct{ s *Server }
-
-var descProblem = prometheus.NewDesc("stoker_problem", "1 for each problem that GET /admin/status names: its code, its level, and the node, preset or webhook that has it.",
-	[]string{"code", "level", "of"}, nil)
-
-// Describe is for the registry.
-func (problemGauge) Describe(to chan<- *prometheus.Desc) { to <- descProblem }
-
-// Collect looks for problems.
-func (g problemGauge) Collect(to chan<- prometheus.Metric) {
-	v := g.s.node.View()
+// collectProblems has the alerts judge as the dashboard and `stoker status` do.
+func (s *Server) collectProblems(to node.Scrape) {
+	v := s.node.View()
 	defer v.Close()
 	said := map[[3]string]bool{}
-	for _, p := range g.s.status(g.s.work, v).Problems {
+	for _, p := range s.status(s.work, v).Problems {
 		labels := [3]string{p.Code, p.Level, cmp.Or(p.Values["node"], p.Values["preset"], p.Values["name"])}
 		if !said[labels] {
 			said[labels] = true
-			to <- prometheus.MustNewConstMetric(descProblem, prometheus.GaugeValue, 1, labels[:]...)
+			to.Labeled("stoker_problem", "1 for each problem that GET /admin/status names: its code, its level, and the node, preset or webhook that has it.",
+				1, prometheus.Labels{"code": p.Code, "level": p.Level, "of": labels[2]})
 		}
 	}
 }

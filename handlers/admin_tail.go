@@ -14,6 +14,7 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 var tailRoutes = []route{
@@ -192,7 +193,7 @@ func (t *tail) next() (out []client.Change, more bool, err error) {
 // token is revoked.
 func (t *tail) run(ctx context.Context, first any, o outlet) error {
 	defer t.s.count.park(parkedStream)()
-	wake, stop := t.s.watch.on(everyJob)
+	changed, stop := t.s.watch.on(everyJob)
 	defer stop()
 	ctx, leave := t.s.guests.enter(ctx, t.holder)
 	defer leave()
@@ -219,7 +220,7 @@ func (t *tail) run(ctx context.Context, first any, o outlet) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-wake:
+		case <-changed:
 		case <-still.C:
 			if told == t.at {
 				err = o.beat()
@@ -247,7 +248,7 @@ const (
 // onlookers are the operators that look at this node's requests as they come.
 // They are in no log: who is not looking misses them.
 type onlookers struct {
-	subscribers[*onlooker]
+	wake.Subscribers[*onlooker]
 	n atomic.Int32 // spares each request the lock while nobody looks
 }
 
@@ -259,10 +260,10 @@ type onlooker struct {
 
 func (o *onlookers) enter(perSecond int) (one *onlooker, leave func()) {
 	one = &onlooker{lines: make(chan client.ShownRequest, perSecond), pace: rate.NewLimiter(rate.Limit(perSecond), perSecond)}
-	remove := o.add("", one)
+	o.Add("", one)
 	o.n.Add(1)
 	return one, func() {
-		remove()
+		o.Remove("", one)
 		o.n.Add(-1)
 	}
 }
@@ -273,7 +274,7 @@ func (o *onlookers) show(line func() client.ShownRequest) {
 	if o.n.Load() == 0 {
 		return
 	}
-	o.each([]string{""}, func(one *onlooker) {
+	o.Each([]string{""}, func(one *onlooker) {
 		if !one.pace.Allow() {
 			one.left.Add(1)
 			return

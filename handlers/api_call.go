@@ -4,11 +4,11 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -183,12 +183,8 @@ func (c *call) local() *fsm.View {
 
 // everywhere waits, after a right was taken away, until no node grants it any more out of a state that is behind.
 func (c *call) everywhere() {
-	if len(c.s.node.Members()) < 2 {
-		return
-	}
-	select {
-	case <-time.After(node.Trust):
-	case <-c.Done():
+	if len(c.s.node.Members()) > 1 {
+		wake.After(c, node.Trust)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/queue"
 )
 
@@ -179,7 +180,7 @@ func (f *feed) revoked() bool {
 // beat is called when nothing happened for a while.
 func (f *feed) run(ctx context.Context, first []event, send func(event) error, beat func() error) error {
 	defer f.s.count.park(parkedStream)()
-	wake, stop := f.s.watch.on(f.job)
+	changed, stop := f.s.watch.on(f.job)
 	defer stop()
 	var progress chan queue.Percents // nil until the job runs: before, there is nothing to ask for
 	var following sync.WaitGroup
@@ -217,7 +218,7 @@ func (f *feed) run(ctx context.Context, first []event, send func(event) error, b
 				return errRevoked
 			}
 			return nil
-		case <-wake:
+		case <-changed:
 		case p := <-progress:
 			events = f.shown.event(p)
 		case <-still.C:
@@ -276,9 +277,7 @@ func (f *feed) follow(ctx context.Context, news chan<- queue.Percents) {
 				return
 			}
 		}
-		select {
-		case <-time.After(percentPace):
-		case <-ctx.Done():
+		if !wake.After(ctx, percentPace) {
 			return
 		}
 	}
@@ -286,16 +285,19 @@ func (f *feed) follow(ctx context.Context, news chan<- queue.Percents) {
 
 // watchers wakes the streams of the jobs that changed. It carries no events:
 // a stream reads those from the history, so that a slow one holds up nobody.
-type watchers struct{ subscribers[chan struct{}] }
+type watchers struct {
+	wake.Subscribers[chan<- struct{}]
+}
 
 // everyJob is watched by who wants to hear of every change, of whatever it is.
 const everyJob = ""
 
 // on watches a job until stop is called. Whoever calls it must read the
 // history after this, not before, or lose what came between.
-func (w *watchers) on(job string) (wake chan struct{}, stop func()) {
-	wake = make(chan struct{}, 1) // holds one signal: more say no more
-	return wake, w.add(job, wake)
+func (w *watchers) on(job string) (changed chan struct{}, stop func()) {
+	changed = make(chan struct{}, 1) // holds one signal: more say no more
+	w.Add(job, changed)
+	return changed, func() { w.Remove(job, changed) }
 }
 
 // changed is told by the machine after a batch became visible; it never blocks.
@@ -304,10 +306,5 @@ func (w *watchers) changed(c fsm.Changes) {
 	if c.Told || c.Restored {
 		jobs = append(slices.Clip(jobs), everyJob)
 	}
-	w.each(jobs, func(wake chan struct{}) {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
-	})
+	w.Each(jobs, wake.Signal)
 }

@@ -3,75 +3,29 @@ package handlers
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // errRevoked ends what was begun by somebody who was revoked meanwhile.
 var errRevoked = errors.New("revoked")
 
-// subscribers are those who wait for news, by a key. The zero value is empty.
-type subscribers[T any] struct {
-	mu sync.Mutex
-	by map[string]map[*T]struct{}
-}
-
-// add subscribes until remove is called.
-func (s *subscribers[T]) add(key string, one T) (remove func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.by == nil {
-		s.by = map[string]map[*T]struct{}{}
-	}
-	if s.by[key] == nil {
-		s.by[key] = map[*T]struct{}{}
-	}
-	s.by[key][&one] = struct{}{}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.by[key], &one)
-		if len(s.by[key]) == 0 {
-			delete(s.by, key)
-		}
-	}
-}
-
-// each calls tell, which must not block, for the subscribers of the keys.
-func (s *subscribers[T]) each(keys []string, tell func(T)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, key := range keys {
-		for one := range s.by[key] {
-			tell(*one)
-		}
-	}
-}
-
-func (s *subscribers[T]) keys() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.by))
-}
-
 // guests are the requests that stay: streams and parked polls. When their
 // holder is revoked they end, on every node as soon as it has heard of it.
 type guests struct {
-	subscribers[context.CancelCauseFunc]
+	wake.Subscribers[*context.CancelCauseFunc]
 }
 
 // enter gives a context that ends with errRevoked when the holder is revoked.
 // Call leave when the request ends.
 func (g *guests) enter(ctx context.Context, holder string) (_ context.Context, leave func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	remove := g.add(holder, cancel)
+	g.Add(holder, &cancel)
 	return ctx, func() {
 		cancel(nil)
-		remove()
+		g.Remove(holder, &cancel)
 	}
 }
 
@@ -79,9 +33,9 @@ func (g *guests) enter(ctx context.Context, holder string) (_ context.Context, l
 func (g *guests) changed(c fsm.Changes) {
 	holders := c.Revoked
 	if c.Restored { // whatever was revoked on the way here: they come back and are asked again
-		holders = g.keys()
+		holders = g.Keys()
 	}
-	g.each(holders, func(cancel context.CancelCauseFunc) { cancel(errRevoked) })
+	g.Each(holders, func(cancel *context.CancelCauseFunc) { (*cancel)(errRevoked) })
 }
 
 // errDraining ends the polls that are parked at a node that is to be left alone.

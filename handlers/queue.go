@@ -14,6 +14,7 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
 )
@@ -188,10 +189,7 @@ func (s *Server) park(c *call, in client.Poll) (queue.Answer, error) {
 		return queue.Answer{Directive: directiveRun}, nil
 	}
 	if err == nil && in.SessionID == "" && a.Directive != directiveRun {
-		select {
-		case <-time.After(min(bareRest, wait) - time.Since(began)):
-		case <-s.parked.Done():
-		}
+		wake.After(s.parked, min(bareRest, wait)-time.Since(began))
 	}
 	return a, err
 }

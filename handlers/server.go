@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -65,32 +66,17 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	orDuration := func(d *time.Duration, otherwise time.Duration) {
-		if *d == 0 {
-			*d = otherwise
-		}
-	}
-	if c.Stripe == nil {
-		c.Stripe = payment.NewClient("https://api.stripe.com")
-	}
-	orDuration(&c.Timeout, 10*time.Second)
-	orDuration(&c.Read, 30*time.Second)
-	orDuration(&c.Transfer, 15*time.Minute)
-	orDuration(&c.Idle, 2*time.Minute)
-	orDuration(&c.KeepAlive, 15*time.Second)
+	c.Stripe = cmp.Or(c.Stripe, payment.NewClient("https://api.stripe.com"))
+	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
+	c.Read = cmp.Or(c.Read, 30*time.Second)
+	c.Transfer = cmp.Or(c.Transfer, 15*time.Minute)
+	c.Idle = cmp.Or(c.Idle, 2*time.Minute)
+	c.KeepAlive = cmp.Or(c.KeepAlive, 15*time.Second)
 	c.PublicURL = strings.TrimRight(c.PublicURL, "/")
-	if c.MaxBody == 0 {
-		c.MaxBody = 1 << 20
-	}
-	if c.MaxHeaders == 0 {
-		c.MaxHeaders = 16 << 10
-	}
-	if c.History == nil {
-		c.History = &history.Recorder{}
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.MaxBody = cmp.Or(c.MaxBody, 1<<20)
+	c.MaxHeaders = cmp.Or(c.MaxHeaders, 16<<10)
+	c.History = cmp.Or(c.History, &history.Recorder{})
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -169,9 +155,7 @@ func Start(cfg Config) (*Server, error) {
 	cfg.Node.Handle("POST "+pathHistory, http.HandlerFunc(s.serveHistory))
 	cfg.Node.Handle("GET "+PathStatus, http.HandlerFunc(s.serveStatus))
 	cfg.Node.Handle("POST "+PathRegain, http.HandlerFunc(s.serveRegain))
-	if err := cfg.Node.Metrics().Register(problemGauge{s}); err != nil {
-		return nil, fmt.Errorf("handlers: start: %w", err)
-	}
+	cfg.Node.Metrics().MustRegister(node.Collector(s.collectProblems))
 	go s.watchHistory()
 	s.http = &fasthttp.Server{
 		Handler:      s.router(),
@@ -307,11 +291,7 @@ func (c *call) run(line route) (any, error) {
 	if err := c.limitAddress(line); err != nil {
 		return nil, err
 	}
-	signature := c.query("signature")
-	if !line.signed || c.header(fasthttp.HeaderAuthorization) != "" {
-		signature = ""
-	}
-	if signature != "" {
+	if signature := c.query("signature"); signature != "" && line.signed && c.header(fasthttp.HeaderAuthorization) == "" {
 		if err := c.authenticateStream(signature); err != nil {
 			return nil, err
 		}

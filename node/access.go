@@ -40,8 +40,8 @@ func (n *Node) askInto(ctx context.Context, member, path string, body []byte, de
 	return decode(b, into)
 }
 
-// readCBOR decodes a request of at most limit bytes. Where it cannot, it answers and returns false.
-func readCBOR(w http.ResponseWriter, r *http.Request, limit int64, into any) bool {
+// ReadCBOR decodes a request of at most limit bytes. Where it cannot, it answers and returns false.
+func ReadCBOR(w http.ResponseWriter, r *http.Request, limit int64, into any) bool {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err == nil {
 		err = fsm.Decode(body, into)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // again is a sender whose requests arrive more than once. It numbers them itself,
@@ -20,7 +21,7 @@ func (w *world) again(ctx context.Context, dice *rand.Rand) {
 	var copies sync.WaitGroup
 	defer copies.Wait()
 	origin, seq := fmt.Sprintf("again-%d", dice.Uint64()), uint64(0)
-	for pause(ctx, time.Duration(1+dice.IntN(5000))*time.Millisecond) == nil {
+	for wake.After(ctx, time.Duration(1+dice.IntN(5000))*time.Millisecond) {
 		n := w.any(dice)
 		if n == nil {
 			continue
@@ -40,7 +41,7 @@ func (w *world) again(ctx context.Context, dice *rand.Rand) {
 		}
 		late, by := time.Duration(dice.IntN(20_000))*time.Millisecond, rand.New(rand.NewPCG(dice.Uint64(), 0))
 		copies.Go(func() {
-			if pause(ctx, late) == nil {
+			if wake.After(ctx, late) {
 				w.deliverCopy(by, group, first)
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // ErrUnavailable: no leader took the command before the deadline. Nothing was
@@ -151,7 +152,7 @@ func (r *proposer) do(ctx context.Context, p fsm.Proposal) (fsm.Outcome, error) 
 	}
 	w.origin, w.seq = r.origin, r.origin.take()
 	r.queue = append(r.queue, w)
-	r.poke()
+	wake.Signal(r.wake)
 	r.mu.Unlock()
 
 	select {
@@ -184,13 +185,6 @@ func (r *proposer) finish(w *pending, o fsm.Outcome, err error) {
 	close(w.done)
 }
 
-func (r *proposer) poke() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
-
 // run sends groups until ctx ends; then nobody is left waiting.
 func (r *proposer) run(ctx context.Context) {
 	for ctx.Err() == nil {
@@ -207,7 +201,7 @@ func (r *proposer) run(ctx context.Context) {
 					r.attempt(ctx, leader, g)
 					r.passed(g)
 					<-r.slots
-					r.poke()
+					wake.Signal(r.wake)
 				})
 				continue
 			}
@@ -359,7 +353,7 @@ func (r *proposer) answer(w *pending, o fsm.Outcome) {
 		w.origin.settle(w.seq)
 		w.origin, w.seq, w.handed = r.origin, r.origin.take(), false
 		r.again([]*pending{w})
-		r.poke()
+		wake.Signal(r.wake)
 	case code == fsm.SequencePassed:
 		// The floor passes a sequence only when nobody waits for it (see origin);
 		// should it happen all the same, this is the honest answer.
@@ -453,22 +447,23 @@ func (b *batcher) submit(proposals []fsm.Proposal) <-chan verdict {
 	parts := b.split(proposals)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case b.closed:
-		g.done <- verdict{err: errors.Join(errNotTaken, errStopped)}
-	case len(parts) > 1:
+	if len(parts) > 1 && !b.closed {
 		b.wg.Go(func() { g.done <- b.inTurn(parts) })
-	default:
+	} else {
 		g.rows = parts[0].rows
 		b.enqueue(g)
 	}
 	return g.done
 }
 
-// enqueue adds a group to what is pending. mu is held.
+// enqueue adds a group to what is pending, or refuses it after close. mu is held.
 func (b *batcher) enqueue(g group) {
+	if b.closed {
+		g.done <- verdict{err: errors.Join(errNotTaken, errStopped)}
+		return
+	}
 	b.pending = append(b.pending, g)
-	b.poke()
+	wake.Signal(b.wake)
 }
 
 // split cuts proposals into groups of at most fsm.EntryRows, or of one.
@@ -489,7 +484,10 @@ func (b *batcher) split(proposals []fsm.Proposal) (parts []group) {
 // what it has applied as it did before.
 func (b *batcher) inTurn(parts []group) (all verdict) {
 	for i, part := range parts {
-		v := b.await(part)
+		b.mu.Lock()
+		b.enqueue(part)
+		b.mu.Unlock()
+		v := <-part.done
 		switch {
 		case v.err != nil && i > 0:
 			return verdict{err: fmt.Errorf("%w: %v", errFateUnknown, v.err)}
@@ -501,26 +499,8 @@ func (b *batcher) inTurn(parts []group) (all verdict) {
 	return all
 }
 
-func (b *batcher) await(g group) verdict {
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
-		return verdict{err: errors.Join(errNotTaken, errStopped)}
-	}
-	b.enqueue(g)
-	b.mu.Unlock()
-	return <-g.done
-}
-
 // idle says whether no entry is on its way.
 func (b *batcher) idle() bool { return len(b.slots) <= 1 } // run holds one
-
-func (b *batcher) poke() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
-}
 
 // close refuses what is pending and waits for what is on its way: Raft answers
 // each entry, since a leader without a quorum steps down.
@@ -531,7 +511,7 @@ func (b *batcher) close() {
 		g.done <- verdict{err: errors.Join(errNotTaken, errStopped)}
 	}
 	b.pending = nil
-	b.poke()
+	wake.Signal(b.wake)
 	b.mu.Unlock()
 	b.wg.Wait()
 }
@@ -616,7 +596,7 @@ func (b *batcher) propose(groups []group) {
 			b.metrics.commit.Observe(time.Since(began).Seconds())
 		}
 		<-b.slots
-		b.poke() // what waits may be an entry now, however little it is
+		wake.Signal(b.wake) // what waits may be an entry now, however little it is
 		b.done()
 		if err == nil {
 			b.settled(batch, outcomes, began)
@@ -689,8 +669,6 @@ func (p *parcel) close() (begun bool) {
 	return p.begun
 }
 
-var _ io.Reader = (*parcel)(nil)
-
 // origin is the name under which this process numbers its proposals, so that the
 // machine applies each once however often it is sent (design rule 3).
 //
@@ -752,7 +730,7 @@ func (o *origin) stale(after time.Duration) bool {
 	return o.registered && len(o.open) == 0 && time.Since(o.used) >= after
 }
 
-// intake is what comes from other nodes, on its way to Raft. Two messages must
+// intake passes what comes from other nodes on to Raft. Two messages must
 // not come there.
 //
 // Entries for which there is no room on the disk. Raft would answer that it does
@@ -766,51 +744,42 @@ func (o *origin) stale(after time.Duration) bool {
 // A snapshot that Raft takes brings a configuration that is in no entry which this
 // node applies. Nobody else would say that the members are others now, and where a
 // new one listens that may lead.
-type intake struct {
-	from   <-chan raft.RPC
-	to     chan raft.RPC
-	space  *space
-	seated func(conf raft.Configuration, index uint64)
-	done   <-chan struct{}
-	wg     *sync.WaitGroup
-}
-
-// run ends with done.
-func (i *intake) run(applied func() uint64) {
+func (n *Node) intake() {
+	from, done := n.transport.NetworkTransport.Consumer(), n.port.ctx.Done()
 	for {
 		var m raft.RPC
 		select {
-		case m = <-i.from:
-		case <-i.done:
+		case m = <-from:
+		case <-done:
 			return
 		}
-		if resp, err := i.refuse(m, applied); err != nil {
+		if resp, err := n.refuseRPC(m); err != nil {
 			m.Respond(resp, err)
 			continue
 		}
 		if c, ok := m.Command.(*raft.InstallSnapshotRequest); ok {
-			m = i.follow(m, c)
+			m = n.followSnapshot(m, c)
 		}
 		select {
-		case i.to <- m:
-		case <-i.done:
+		case n.transport.taken <- m:
+		case <-done:
 			m.Respond(nil, raft.ErrTransportShutdown)
 			return
 		}
 	}
 }
 
-// follow has the configuration in a snapshot told once Raft has taken it.
-func (i *intake) follow(m raft.RPC, c *raft.InstallSnapshotRequest) raft.RPC {
+// followSnapshot has the configuration in a snapshot told once Raft has taken it.
+func (n *Node) followSnapshot(m raft.RPC, c *raft.InstallSnapshotRequest) raft.RPC {
 	answered := make(chan raft.RPCResponse, 1)
-	i.wg.Go(func() {
+	n.port.wg.Go(func() {
 		select {
 		case a := <-answered:
 			if r, ok := a.Response.(*raft.InstallSnapshotResponse); ok && r.Success {
-				i.seated(raft.DecodeConfiguration(c.Configuration), c.ConfigurationIndex)
+				n.seated(raft.DecodeConfiguration(c.Configuration), c.ConfigurationIndex)
 			}
 			m.Respond(a.Response, a.Error)
-		case <-i.done:
+		case <-n.port.ctx.Done():
 			m.Respond(nil, raft.ErrTransportShutdown)
 		}
 	})
@@ -820,14 +789,14 @@ func (i *intake) follow(m raft.RPC, c *raft.InstallSnapshotRequest) raft.RPC {
 // errPassed: the snapshot holds nothing that is not applied here.
 var errPassed = errors.New("node: the snapshot is older than what was applied")
 
-func (i *intake) refuse(m raft.RPC, applied func() uint64) (resp any, err error) {
+func (n *Node) refuseRPC(m raft.RPC) (resp any, err error) {
 	switch c := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(c.Entries) > 0 {
-			return &raft.AppendEntriesResponse{}, i.space.takeEntries(c.Entries, 0)
+			return &raft.AppendEntriesResponse{}, n.space.takeEntries(c.Entries, 0)
 		}
 	case *raft.InstallSnapshotRequest:
-		if at := applied(); c.LastLogIndex < at {
+		if at := n.machine.Index(); c.LastLogIndex < at {
 			io.Copy(io.Discard, m.Reader) // what follows on the connection must not be taken for a message
 			return &raft.InstallSnapshotResponse{}, fmt.Errorf("%w: it is of entry %d, this node has come to %d", errPassed, c.LastLogIndex, at)
 		}

@@ -19,7 +19,7 @@ import (
 func (n *Node) autopilot(ctx context.Context, term uint64) {
 	began := time.Now()
 	for ctx.Err() == nil {
-		changed := n.roster.changed.listen()
+		changed := n.roster.changed.Listen()
 		if err := n.reconcile(ctx, began); err != nil && ctx.Err() == nil {
 			n.log.Warn("the members are not as they should be; it is tried again", "err", err, "term", term)
 		}
@@ -145,7 +145,7 @@ func (n *Node) Draining() bool {
 // AwaitDraining returns when this node is, or is no longer, to be left alone, or
 // with the context's error.
 func (n *Node) AwaitDraining(ctx context.Context, draining bool) error {
-	return n.roster.changed.until(ctx, func() bool { return n.Draining() == draining })
+	return n.roster.changed.Until(ctx, func() bool { return n.Draining() == draining })
 }
 
 // seatsOf are the ids in Raft's configuration, and whether each has a vote.

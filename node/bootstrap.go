@@ -16,6 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // A node whose folder is empty may be one of a new cluster, or one of an old
@@ -165,8 +167,8 @@ func (n *Node) consent(ctx context.Context, me birth) (map[string]string, error)
 			told = time.Now()
 			n.log.Info("a new cluster begins when all its members are there", "waiting_for", strings.Join(silent, ", "))
 		}
-		if err := pause(ctx, askEvery); err != nil {
-			return nil, fmt.Errorf("node: wait for %s to begin a new cluster: %w", strings.Join(silent, ", "), err)
+		if !wake.After(ctx, askEvery) {
+			return nil, fmt.Errorf("node: wait for %s to begin a new cluster: %w", strings.Join(silent, ", "), ctx.Err())
 		}
 	}
 }

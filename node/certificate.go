@@ -18,6 +18,7 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -31,7 +32,7 @@ const slowest = time.Minute
 // tendIdentity keeps this node's certificate from running out and follows the
 // cluster from one CA to the next, until ctx ends.
 func (n *Node) tendIdentity(ctx context.Context) {
-	for rest := n.cfg.Timing.Probe; ctx.Err() == nil; pause(ctx, rest) {
+	for rest := n.cfg.Timing.Probe; ctx.Err() == nil; wake.After(ctx, rest) {
 		if err := n.tend(ctx); err == nil {
 			rest = n.cfg.Timing.Probe
 		} else if ctx.Err() == nil {
@@ -163,11 +164,9 @@ func (n *Node) IssueCertificate(ctx context.Context, request []byte, id string, 
 	if _, err := Apply(ctx, n, fsm.Note{Action: "IssueCertificate", Subject: id}, opts...); err != nil {
 		return nil, nil, err
 	}
-	v, err := n.Read(ctx, Linearizable)
-	if err != nil {
+	if err := n.sync(ctx); err != nil {
 		return nil, nil, err
 	}
-	v.Close()
 	if certPEM, err = n.signNode(request, id); err != nil {
 		return nil, nil, err
 	}

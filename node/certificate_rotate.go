@@ -9,6 +9,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // RotateCA has a new CA take over, which goes on by itself (see fsm.Trust) and is
@@ -98,7 +99,7 @@ func (n *Node) replaceCA(ctx context.Context, _ uint64) {
 				n.log.Warn("the cluster's CA runs out and is not replaced; see `stoker cert status`", "err", err)
 			}
 		}
-		pause(ctx, n.cfg.Timing.Probe)
+		wake.After(ctx, n.cfg.Timing.Probe)
 	}
 }
 

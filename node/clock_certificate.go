@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // A node whose wall clock is years off holds every certificate for expired, or for one
@@ -80,7 +81,7 @@ func (n *Node) askTime(ctx context.Context) bool {
 		if known > len(seats)/2 && known > 1 {
 			return true
 		}
-		if pause(ctx, joinEvery) != nil {
+		if !wake.After(ctx, joinEvery) {
 			return false
 		}
 	}

@@ -130,7 +130,7 @@ func (n *Node) tellClock() {
 // writes goes by the cluster's.
 func (n *Node) steady(ctx context.Context, term uint64) {
 	for ctx.Err() == nil {
-		if !n.nextProbe(ctx, n.roster.changed.listen()) {
+		if !n.nextProbe(ctx, n.roster.changed.Listen()) {
 			continue
 		}
 		wrong := n.ClockTrouble(n.cfg.ID)

@@ -175,15 +175,13 @@ func (n *Node) propose(ctx context.Context, leader string, ps []fsm.Proposal, ha
 	}
 	began := time.Now()
 	answer, begun, err := n.forward(ctx, leader, body, handed)
-	if err == nil {
-		n.metrics.forward.Observe(time.Since(began).Seconds())
-	}
 	if err != nil {
 		if !begun {
 			err = errors.Join(errNotTaken, err)
 		}
 		return nil, err
 	}
+	n.metrics.forward.Observe(time.Since(began).Seconds())
 	var outcomes []fsm.Outcome
 	if err := fsm.Decode(answer, &outcomes); err != nil || len(outcomes) != len(ps) {
 		return nil, fmt.Errorf("%w: %s sent an answer of %d outcomes to %d proposals (%v)", errFateUnknown, leader, len(outcomes), len(ps), err)
@@ -210,12 +208,7 @@ func (n *Node) forward(ctx context.Context, leader string, body []byte, handed f
 // servePropose takes another node's group. 421 says that nothing came of it.
 func (n *Node) servePropose(w http.ResponseWriter, r *http.Request) {
 	var ps []fsm.Proposal
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxForward))
-	if err == nil {
-		err = fsm.Decode(body, &ps)
-	}
-	if err != nil {
-		http.Error(w, "read the proposals: "+err.Error(), http.StatusBadRequest)
+	if !ReadCBOR(w, r, maxForward, &ps) {
 		return
 	}
 	if _, err := n.lead.ready(r.Context()); err != nil {
@@ -232,6 +225,7 @@ func (n *Node) servePropose(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, v.err.Error(), http.StatusMisdirectedRequest)
 		return
 	}
+	var body []byte
 	if v.err == nil {
 		body, v.err = store.Encode(v.outcomes)
 	}

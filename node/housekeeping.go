@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // housekeeping is the leader's duty towards the disks: a node that is low on room
@@ -13,7 +14,7 @@ func (n *Node) housekeeping(ctx context.Context, _ uint64) {
 	defer n.closed.Store(false)
 	// A new leader does not hand over at once: what it has heard of the others is from before, and
 	// two that have both run low would hand it to and fro, as fast as they can, until they hear.
-	for round := range every(ctx, n.cfg.Timing.Probe) {
+	for round := range wake.Every(ctx, n.cfg.Timing.Probe) {
 		own, _ := n.space.last()
 		heir, able := n.heir(), n.roomy()
 		_, quorum := n.voters()
@@ -70,7 +71,7 @@ func (n *Node) roomFor(ctx context.Context, p fsm.Proposal) error {
 		return nil
 	}
 	if p.By == "system" { // a duty, which would ask again at once
-		pause(ctx, n.cfg.Timing.Probe)
+		wake.After(ctx, n.cfg.Timing.Probe)
 	}
 	return ErrStorageFull
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 var errNotLeading = errors.New("node: this node does not lead")
@@ -28,7 +29,7 @@ type leadership struct {
 	term    uint64 // 0 while this node does not lead
 	ctx     context.Context
 	cancel  context.CancelFunc
-	changed bell
+	changed wake.Broadcast
 }
 
 // errStopped: this node stops; ask another.
@@ -43,7 +44,7 @@ func (l *leadership) current() (term uint64, leads bool) {
 
 // ready is current, but waits for a leadership that is about to begin.
 func (l *leadership) ready(ctx context.Context) (term uint64, err error) {
-	err = l.changed.until(ctx, func() bool {
+	err = l.changed.Until(ctx, func() bool {
 		term, _ = l.current()
 		return term != 0 || l.raft.State() != raft.Leader
 	})
@@ -56,7 +57,7 @@ func (l *leadership) ready(ctx context.Context) (term uint64, err error) {
 // await waits for the next leadership and gives its term and a context that ends
 // with it.
 func (l *leadership) await(ctx context.Context) (term uint64, leading context.Context, err error) {
-	err = l.changed.until(ctx, func() bool {
+	err = l.changed.Until(ctx, func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		term, leading = l.term, l.ctx
@@ -91,15 +92,15 @@ func (l *leadership) start(ctx context.Context) {
 			break
 		}
 		if ctx.Err() != nil || l.raft.State() != raft.Leader || l.raft.CurrentTerm() != term {
-			l.changed.ring()
+			l.changed.Signal()
 			return
 		}
-		if pause(ctx, retryEvery) != nil { // a transfer of leadership that failed, most likely
+		if !wake.After(ctx, retryEvery) { // a transfer of leadership that failed, most likely
 			return
 		}
 	}
 	if l.raft.CurrentTerm() != term {
-		l.changed.ring()
+		l.changed.Signal()
 		return // the barrier was another term's; its news follows
 	}
 	l.begin(term)
@@ -107,7 +108,7 @@ func (l *leadership) start(ctx context.Context) {
 	l.term = term
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	l.mu.Unlock()
-	l.changed.ring()
+	l.changed.Signal()
 	l.log.Info("this node leads", "term", term)
 }
 
@@ -119,7 +120,7 @@ func (l *leadership) end() {
 		l.term = 0
 	}
 	l.mu.Unlock()
-	l.changed.ring()
+	l.changed.Signal()
 	if term != 0 {
 		l.log.Info("this node leads no more", "term", term)
 	}
@@ -131,7 +132,7 @@ type leaderWatch struct {
 	mu      sync.Mutex
 	id      string                         // "" when unknown
 	asking  map[*context.CancelFunc]string // contexts of during, with their leaders
-	changed bell
+	changed wake.Broadcast
 }
 
 func (l *leaderWatch) set(id string) (was string) {
@@ -144,14 +145,14 @@ func (l *leaderWatch) set(id string) (was string) {
 	}
 	l.mu.Unlock()
 	if was != id {
-		l.changed.ring()
+		l.changed.Signal()
 	}
 	return was
 }
 
 // get gives the leader and a channel that is closed when it changes.
 func (l *leaderWatch) get() (id string, changed <-chan struct{}) {
-	changed = l.changed.listen()
+	changed = l.changed.Listen()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.id, changed
@@ -164,7 +165,7 @@ const retryEvery = 50 * time.Millisecond
 func (l *leaderWatch) pause(ctx context.Context, leader string) {
 	ctx, cancel := l.during(ctx, leader)
 	defer cancel()
-	pause(ctx, retryEvery)
+	wake.After(ctx, retryEvery)
 }
 
 // await gives the leader once there is one.
@@ -174,9 +175,7 @@ func (l *leaderWatch) await(ctx context.Context) (string, error) {
 		if id != "" {
 			return id, nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !wake.On(ctx, changed) {
 			return "", ctx.Err()
 		}
 	}
@@ -267,7 +266,7 @@ func (n *Node) timers(ctx context.Context, _ uint64) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
 	for ctx.Err() == nil {
-		changed := n.nextTimer.changed.listen()
+		changed := n.nextTimer.changed.Listen()
 		due := n.nextTimer.at.Load()
 		var fire <-chan time.Time // never, when there is no deadline
 		if due > 0 {
@@ -289,7 +288,7 @@ func (n *Node) timers(ctx context.Context, _ uint64) {
 		r, err := Apply(ctx, n, fsm.Expire{Limit: expireLimit}, By("system"))
 		if err != nil || r.Answer.Fired == 0 {
 			// No quorum, most likely. Whatever it is, do not run hot.
-			pause(ctx, time.Second)
+			wake.After(ctx, time.Second)
 		}
 	}
 }
@@ -297,12 +296,12 @@ func (n *Node) timers(ctx context.Context, _ uint64) {
 // deadline is the machine's earliest one.
 type deadline struct {
 	at      atomic.Int64 // machine clock, 0 if there is none
-	changed bell
+	changed wake.Broadcast
 }
 
 func (d *deadline) set(at int64) {
 	if d.at.Swap(at) != at {
-		d.changed.ring()
+		d.changed.Signal()
 	}
 }
 
@@ -365,7 +364,7 @@ func (n *Node) announce(ctx context.Context) {
 			n.applied.wait(ctx, next)
 			continue
 		case level < 2 && greeted:
-			pause(ctx, n.cfg.Timing.Probe) // until the cluster is raised
+			wake.After(ctx, n.cfg.Timing.Probe) // until the cluster is raised
 			continue
 		case level < 2:
 			var r Result[fsm.NodeSet]
@@ -401,7 +400,7 @@ func (n *Node) introduction() fsm.SetMember {
 // It is woken when an entry was applied and when a peer confirmed one:
 // whichever comes last finds the peer untold.
 func (n *Node) spreadCommits(ctx context.Context) {
-	for n.spread.wait(ctx) {
+	for wake.On(ctx, n.spread) {
 		term, leads := n.lead.current()
 		if leads && n.batcher.idle() && n.acks.untold(term, n.raft.CommitIndex()) {
 			n.raft.VerifyLeader()

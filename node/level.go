@@ -8,6 +8,7 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // level is the feature level that the answering binary understands, 0 when there
@@ -57,7 +58,7 @@ func (n *Node) firstLevel(ctx context.Context) uint64 {
 			said := max(h.level(), n.nursery.levels[m.ID])
 			level, silent = min(level, max(said, 1)), silent || said == 0
 		}
-		if !silent || pause(ctx, retryEvery) != nil {
+		if !silent || !wake.After(ctx, retryEvery) {
 			return level
 		}
 	}

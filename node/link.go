@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // link is a connection that carries a member's small, frequent requests to the leader: proposals, read indexes, polls. They reach the
@@ -90,10 +92,7 @@ func (p *port) keepLink(member string) {
 	conn, err := p.dial(p.ctx, member, protoLink)
 	if err != nil {
 		p.log.Debug("no link; requests take HTTP/2", "member", member, "err", err)
-		select {
-		case <-time.After(linkRedial):
-		case <-p.ctx.Done():
-		}
+		wake.After(p.ctx, linkRedial)
 		return
 	}
 	l := newLink(p.ctx, conn, conn.NetConn())
@@ -123,10 +122,7 @@ func (l *link) send(request uint64, kind uint16, head string, body []byte) {
 	b = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(b, request), kind)
 	l.out = append(append(b, head...), body...)
 	l.mu.Unlock()
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	wake.Signal(l.wake)
 }
 
 func (l *link) write() error {

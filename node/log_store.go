@@ -287,11 +287,9 @@ func (s roomySnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raf
 // Snapshot pins this node's state, which has seen all that was acknowledged, by
 // any node, before the call. Close it. Applying goes on.
 func (n *Node) Snapshot(ctx context.Context) (*fsm.Snapshot, error) {
-	v, err := n.Read(ctx, Linearizable)
-	if err != nil {
+	if err := n.sync(ctx); err != nil {
 		return nil, err
 	}
-	v.Close()
 	s, err := n.machine.Snapshot()
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,16 +33,14 @@ var _ raft.BatchingFSM = (*adapter)(nil)
 func (a *adapter) ApplyBatch(logs []*raft.Log) []any {
 	entries := make([]fsm.Entry, 0, len(logs))
 	for _, l := range logs {
-		if l.Type == raft.LogCommand {
+		switch l.Type {
+		case raft.LogCommand:
 			entries = append(entries, fsm.Entry{Index: l.Index, Term: l.Term, Data: l.Data})
-		}
-	}
-	responses := make([]any, len(logs))
-	for _, l := range logs {
-		if l.Type == raft.LogConfiguration {
+		case raft.LogConfiguration:
 			a.seats(raft.DecodeConfiguration(l.Data), l.Index)
 		}
 	}
+	responses := make([]any, len(logs))
 	if len(entries) > 0 {
 		began := time.Now()
 		outcomes := a.machine.Apply(entries)
@@ -107,12 +106,9 @@ func openMachine(dir string, logs raft.LogStore, snaps *snapshots, o fsm.Options
 	if err != nil {
 		return nil, err
 	}
-	first, err := logs.FirstIndex()
-	if err != nil {
-		return nil, fmt.Errorf("read the log: %w", err)
-	}
-	last, err := logs.LastIndex()
-	if err != nil {
+	first, err1 := logs.FirstIndex()
+	last, err2 := logs.LastIndex()
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, fmt.Errorf("read the log: %w", err)
 	}
 

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"time"
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // Seat is a member's place in the cluster.
@@ -30,7 +30,7 @@ type Seat struct {
 // until it does, the configuration file is asked.
 type roster struct {
 	file    []Member
-	changed bell // rings whenever something may be otherwise
+	changed wake.Broadcast // signals whenever something may be otherwise
 
 	mu    sync.Mutex
 	seats []Seat              // by id
@@ -143,7 +143,7 @@ func (r *roster) set(conf raft.Configuration, known []fsm.Member, removed []stri
 		r.dead[id] = true
 	}
 	r.mu.Unlock()
-	r.changed.ring()
+	r.changed.Signal()
 }
 
 // removed says whether the machine says so.
@@ -171,9 +171,7 @@ func (s *Seat) fill(file []Member, known []fsm.Member) (addrs []string) {
 			continue
 		}
 		s.HTTP, s.Addr = cmp.Or(s.HTTP, f.HTTP), cmp.Or(s.Addr, f.Addr)
-		if !slices.Contains(addrs, f.Addr) {
-			addrs = append(addrs, f.Addr)
-		}
+		addrs = with(addrs, f.Addr)
 	}
 	return addrs
 }
@@ -233,7 +231,7 @@ func (n *Node) ID() string { return n.cfg.ID }
 // seated is told of each configuration that is committed.
 func (n *Node) seated(conf raft.Configuration, index uint64) {
 	n.roster.commit(conf, index)
-	n.stale.wake()
+	wake.Signal(n.stale)
 }
 
 // followRoster keeps the roster, and has every other member probed for as long
@@ -266,7 +264,7 @@ func (n *Node) followRoster(ctx context.Context) {
 				n.compared.forget(id)
 			}
 		}
-		if !n.stale.wait(ctx) {
+		if !wake.On(ctx, n.stale) {
 			return // and the probes end with ctx
 		}
 	}
@@ -370,7 +368,7 @@ func (n *Node) send(ctx context.Context, leader string, o order) (a ordered, err
 
 func (n *Node) serveOrder(w http.ResponseWriter, r *http.Request) {
 	var o order
-	if !readCBOR(w, r, 1<<16, &o) {
+	if !ReadCBOR(w, r, 1<<16, &o) {
 		return
 	}
 	a, err := n.obey(r.Context(), o)
@@ -481,15 +479,12 @@ func (n *Node) remove(ctx context.Context, o order) (ordered, error) {
 		return ordered{}, err
 	}
 	for {
-		changed := n.roster.changed.listen()
+		changed := n.roster.changed.Listen()
 		if _, seated := seatsOf(n.raft)[o.ID]; !seated {
 			plan.Done = true
 			return ordered{Removal: plan}, nil
 		}
-		select {
-		case <-changed:
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !wake.Within(ctx, changed, retryEvery) {
 			return ordered{}, ctx.Err()
 		}
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -125,7 +126,7 @@ func askToJoin(ctx context.Context, t pki.JoinToken, q JoinRequest, m joinReques
 		if strangers == len(q.Endpoints) {
 			return joinAnswer{}, errors.Join(failed...)
 		}
-		if pause(ctx, joinEvery) != nil {
+		if !wake.After(ctx, joinEvery) {
 			return joinAnswer{}, fmt.Errorf("no member let this node in in time: %w", errors.Join(failed...))
 		}
 	}
@@ -246,7 +247,7 @@ func (n *Node) newJoinServer() *http.Server {
 func (n *Node) serveJoin(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	var q joinRequest
-	if !readCBOR(w, r, maxJoin, &q) {
+	if !ReadCBOR(w, r, maxJoin, &q) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), n.cfg.Timing.Patience)

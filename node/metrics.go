@@ -115,30 +115,32 @@ func addAll[K ~string, N int | int64](to *prometheus.CounterVec, counts map[K]N)
 	}
 }
 
-// collector reads metrics from the node at each scrape.
-type collector func(scrape)
+// Collector reads metrics at each scrape.
+type Collector func(Scrape)
 
 // Describe names none, which makes it an unchecked collector: the registry checks what is collected.
-func (collector) Describe(chan<- *prometheus.Desc) {}
+func (Collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (c collector) Collect(to chan<- prometheus.Metric) { c(to) }
+func (c Collector) Collect(to chan<- prometheus.Metric) { c(to) }
 
-// scrape takes the metrics of one scrape.
-type scrape chan<- prometheus.Metric
+// Scrape takes the metrics of one scrape.
+type Scrape chan<- prometheus.Metric
 
-func (to scrape) gauge(name, help string, value float64) { to.labeled(name, help, value, nil) }
+// Gauge adds a gauge without labels.
+func (to Scrape) Gauge(name, help string, value float64) { to.Labeled(name, help, value, nil) }
 
-func (to scrape) labeled(name, help string, value float64, labels prometheus.Labels) {
+// Labeled adds one series of a gauge.
+func (to Scrape) Labeled(name, help string, value float64, labels prometheus.Labels) {
 	to <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, labels), prometheus.GaugeValue, value)
 }
 
-func (to scrape) counter(name, help string, value float64) {
+func (to Scrape) counter(name, help string, value float64) {
 	to <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, nil, nil), prometheus.CounterValue, value)
 }
 
 // collect reads sizes, positions and members. It costs a few locks, a few stats of files and no walk through the state.
-func (n *Node) collect(to scrape) {
+func (n *Node) collect(to Scrape) {
 	s, state, found := n.Status(), n.machine.Stats(), n.Divergence()
 	_, leads := n.lead.current()
 	free, disk := n.cfg.disk(n.cfg.Dir)
@@ -149,50 +151,50 @@ func (n *Node) collect(to scrape) {
 	tried := v.Backups()
 	diverged := slices.ContainsFunc(v.Alarms(), func(a fsm.Alarm) bool { return a.Kind == fsm.Divergence })
 
-	to.gauge("stoker_is_leader", "1 on the node that leads.", one(leads))
-	to.gauge("stoker_has_leader", "1 while this node knows a leader.", one(s.Leader != ""))
-	to.gauge("stoker_term", "Raft's term.", float64(s.Term))
-	to.gauge("stoker_last_log_index", "The last entry in this node's log.", float64(s.LastLog))
-	to.gauge("stoker_commit_index", "The last entry this node knows to be committed.", float64(s.Commit))
-	to.gauge("stoker_applied_index", "The last entry this node's machine has applied.", float64(s.Index))
-	to.gauge("stoker_epoch", "The cluster's epoch: one more after each restore.", float64(s.Epoch))
-	to.gauge("stoker_log_bytes", "Size of log and snapshots.", float64(s.LogBytes))
-	to.gauge("stoker_state_bytes", "Size of the state's file.", float64(s.Bytes))
-	to.gauge("stoker_state_free_bytes", "Bytes of the state's file that are gaps. It is written anew when half of it is.", float64(state.FreeBytes))
-	to.gauge("stoker_state_unflushed_bytes", "Bytes of the state that are in memory and not in the file yet.", float64(state.Unflushed))
-	to.gauge("stoker_state_views", "Open views of the state.", float64(state.Views))
+	to.Gauge("stoker_is_leader", "1 on the node that leads.", one(leads))
+	to.Gauge("stoker_has_leader", "1 while this node knows a leader.", one(s.Leader != ""))
+	to.Gauge("stoker_term", "Raft's term.", float64(s.Term))
+	to.Gauge("stoker_last_log_index", "The last entry in this node's log.", float64(s.LastLog))
+	to.Gauge("stoker_commit_index", "The last entry this node knows to be committed.", float64(s.Commit))
+	to.Gauge("stoker_applied_index", "The last entry this node's machine has applied.", float64(s.Index))
+	to.Gauge("stoker_epoch", "The cluster's epoch: one more after each restore.", float64(s.Epoch))
+	to.Gauge("stoker_log_bytes", "Size of log and snapshots.", float64(s.LogBytes))
+	to.Gauge("stoker_state_bytes", "Size of the state's file.", float64(s.Bytes))
+	to.Gauge("stoker_state_free_bytes", "Bytes of the state's file that are gaps. It is written anew when half of it is.", float64(state.FreeBytes))
+	to.Gauge("stoker_state_unflushed_bytes", "Bytes of the state that are in memory and not in the file yet.", float64(state.Unflushed))
+	to.Gauge("stoker_state_views", "Open views of the state.", float64(state.Views))
 	to.counter("stoker_state_flushes_total", "Flushes of the state into its file.", float64(state.Flushes))
 	to.counter("stoker_state_flush_rows_total", "Rows that they wrote.", float64(state.FlushRows))
 	to.counter("stoker_state_flush_bytes_total", "Bytes that they wrote.", float64(state.FlushSize))
 	to.counter("stoker_state_flush_seconds_total", "Time that they took.", state.FlushTime.Seconds())
-	to.gauge("stoker_disk_free_bytes", "Free bytes on the disk of the data folder.", float64(free))
-	to.gauge("stoker_disk_room", "What the disk can take: 2 ample; 1 low, the node does not want to lead; 0 full, nothing is appended to the log.", float64(full-room))
-	to.gauge("stoker_disk_bytes", "Size of that disk.", float64(disk))
-	to.gauge("stoker_certificate_expiry_timestamp_seconds", "When this node's certificate for the cluster port ends, in seconds since 1970.", float64(n.cfg.TLS.show().Leaf.NotAfter.Unix()))
-	to.gauge("stoker_feature_level", "The cluster's feature level: what its commands may be and do.", float64(v.Level()))
-	to.gauge("stoker_backup_timestamp_seconds", "When the newest backup that the schedule made began, in seconds since 1970; 0 if there is none.", float64(backup.At)/1e9)
-	to.gauge("stoker_backup_failed", "1 if the newest attempt of the schedule made no backup.", one(len(tried) > 0 && tried[0].Error != ""))
+	to.Gauge("stoker_disk_free_bytes", "Free bytes on the disk of the data folder.", float64(free))
+	to.Gauge("stoker_disk_room", "What the disk can take: 2 ample; 1 low, the node does not want to lead; 0 full, nothing is appended to the log.", float64(full-room))
+	to.Gauge("stoker_disk_bytes", "Size of that disk.", float64(disk))
+	to.Gauge("stoker_certificate_expiry_timestamp_seconds", "When this node's certificate for the cluster port ends, in seconds since 1970.", float64(n.cfg.TLS.show().Leaf.NotAfter.Unix()))
+	to.Gauge("stoker_feature_level", "The cluster's feature level: what its commands may be and do.", float64(v.Level()))
+	to.Gauge("stoker_backup_timestamp_seconds", "When the newest backup that the schedule made began, in seconds since 1970; 0 if there is none.", float64(backup.At)/1e9)
+	to.Gauge("stoker_backup_failed", "1 if the newest attempt of the schedule made no backup.", one(len(tried) > 0 && tried[0].Error != ""))
 	to.counter("stoker_state_hashes_compared_total", "Hashes of other members' states that were compared with this node's.", float64(found.Compared))
 	to.counter("stoker_state_hash_mismatches_total", "Those of them that were not this node's. It must stay 0.", float64(found.Mismatches))
 	to.counter("stoker_state_scrubs_total", "Walks through this node's own rows.", float64(found.Scrubs))
 	to.counter("stoker_state_scrubs_rotten_total", "Those that found a row to be wrong. It must stay 0.", float64(found.Rotten))
-	to.labeled("stoker_node_info", "1, with the node's id and the version of its binary.", 1, prometheus.Labels{"node": s.Node, "version": s.Version})
-	to.labeled("stoker_alarm", "1 while an alarm of the kind stands: nothing is spent then.", one(diverged), prometheus.Labels{"kind": string(fsm.Divergence)})
+	to.Labeled("stoker_node_info", "1, with the node's id and the version of its binary.", 1, prometheus.Labels{"node": s.Node, "version": s.Version})
+	to.Labeled("stoker_alarm", "1 while an alarm of the kind stands: nothing is spent then.", one(diverged), prometheus.Labels{"kind": string(fsm.Divergence)})
 	for _, m := range s.Members {
 		member := prometheus.Labels{"member": m.ID}
-		to.labeled("stoker_member_alive", "1 if the member has answered this node lately.", one(m.Alive), member)
-		to.labeled("stoker_member_voter", "1 if the member has a vote.", one(m.Voter), member)
+		to.Labeled("stoker_member_alive", "1 if the member has answered this node lately.", one(m.Alive), member)
+		to.Labeled("stoker_member_voter", "1 if the member has a vote.", one(m.Voter), member)
 		if m.ContactMS < 0 {
 			continue // never heard of: nothing is known of its log and clock
 		}
-		to.labeled("stoker_member_lag_entries", "Entries that the member's machine is behind the furthest one known.", float64(m.Lag), member)
+		to.Labeled("stoker_member_lag_entries", "Entries that the member's machine is behind the furthest one known.", float64(m.Lag), member)
 		offset, _ := n.ClockOff(m.ID) // finer than m.OffsetMS
-		to.labeled("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", offset.Seconds(), member)
+		to.Labeled("stoker_member_clock_offset_seconds", "The member's wall clock against the cluster's, as this node knows it.", offset.Seconds(), member)
 	}
 }
 
 // collectSurvey shows the last survey; before there was one, nothing.
-func (n *Node) collectSurvey(to scrape) {
+func (n *Node) collectSurvey(to Scrape) {
 	s := n.surveyed.Load()
 	if s == nil {
 		return
@@ -201,13 +203,13 @@ func (n *Node) collectSurvey(to scrape) {
 	for _, one := range s.Off {
 		off += max(one.Credits-one.Ledger, one.Ledger-one.Credits)
 	}
-	to.gauge("stoker_ledger_imbalance_credits", "By how much credits and ledgers differed, all users together, in the last survey of the state. It must be 0.", float64(off))
+	to.Gauge("stoker_ledger_imbalance_credits", "By how much credits and ledgers differed, all users together, in the last survey of the state. It must be 0.", float64(off))
 	to.counter("stoker_ledger_users_checked_total", "Users whose ledger was added up by surveys.", float64(s.checked))
-	to.gauge("stoker_survey_timestamp_seconds", "When the last survey of the whole state ended, in seconds since 1970.", float64(s.at.UnixNano())/1e9)
-	to.gauge("stoker_users", "Users there were in the last survey.", float64(s.Users))
-	to.gauge("stoker_objects", "Published objects there were in the last survey.", float64(s.Objects))
-	to.gauge("stoker_objects_bytes", "Bytes of those objects.", float64(s.ObjectBytes))
-	to.gauge("stoker_dead_letters_listed", "Dead letters listed in the last survey.", float64(s.Dead))
+	to.Gauge("stoker_survey_timestamp_seconds", "When the last survey of the whole state ended, in seconds since 1970.", float64(s.at.UnixNano())/1e9)
+	to.Gauge("stoker_users", "Users there were in the last survey.", float64(s.Users))
+	to.Gauge("stoker_objects", "Published objects there were in the last survey.", float64(s.Objects))
+	to.Gauge("stoker_objects_bytes", "Bytes of those objects.", float64(s.ObjectBytes))
+	to.Gauge("stoker_dead_letters_listed", "Dead letters listed in the last survey.", float64(s.Dead))
 }
 
 // DiskSpace is [store.Room], or zeros if the system does not say.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // network is TCP between hosts, in memory, inside a synctest bubble. A cut holds
@@ -33,7 +34,7 @@ type network struct {
 	unplugged map[string]bool
 	wires     map[*wire]bool
 	dice      *rand.Rand
-	changed   bell
+	changed   wake.Broadcast
 }
 
 type direction struct{ from, to string } // hosts
@@ -59,7 +60,7 @@ func (n *network) set(change func()) {
 	n.mu.Lock()
 	change()
 	n.mu.Unlock()
-	n.changed.ring()
+	n.changed.Signal()
 }
 
 // cut stops the direction from → to; heal lets everything through again, and fast.
@@ -151,7 +152,7 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 	return func(ctx context.Context, to string) (net.Conn, error) {
 		there := direction{from, hostOf(to)}
 		for {
-			changed := n.changed.listen()
+			changed := n.changed.Listen()
 			if n.open(there) {
 				break
 			}
@@ -162,8 +163,8 @@ func (n *network) dialer(from string) func(context.Context, string) (net.Conn, e
 			}
 		}
 		if trip := n.takes(there) + n.takes(direction{there.to, from}); trip > 0 {
-			if err := pause(ctx, trip); err != nil {
-				return nil, err
+			if !wake.After(ctx, trip) {
+				return nil, ctx.Err()
 			}
 		}
 		n.mu.Lock()
@@ -322,7 +323,7 @@ type half struct {
 	dead     bool // the reader has closed
 	broken   bool // the connection is no more
 	deadline time.Time
-	changed  bell
+	changed  wake.Broadcast
 }
 
 // sent are bytes that arrive at a time.
@@ -335,7 +336,7 @@ var errReset = errors.New("connection reset by peer")
 
 func (h *half) read(b []byte) (int, error) {
 	for {
-		changed, cuts := h.changed.listen(), h.network.changed.listen()
+		changed, cuts := h.changed.Listen(), h.network.changed.Listen()
 		cut := h.network.isCut(h.direction)
 		n, wake, err := h.take(b, cut)
 		if n > 0 || err != nil {
@@ -409,7 +410,7 @@ func (h *half) write(b []byte) (int, error) {
 	h.send(takes)
 	last := &h.sent[len(h.sent)-1]
 	last.bytes = append(last.bytes, b...)
-	h.changed.ring()
+	h.changed.Signal()
 	return len(b), nil
 }
 
@@ -442,7 +443,7 @@ func (h *half) set(f func()) {
 	h.mu.Lock()
 	f()
 	h.mu.Unlock()
-	h.changed.ring()
+	h.changed.Signal()
 }
 
 func (h *half) isDead() bool {
@@ -486,7 +487,7 @@ func (c *conn) SetWriteDeadline(time.Time) error { return nil } // writes never 
 type gates struct {
 	mu      sync.Mutex
 	of      map[string]gate
-	changed bell
+	changed wake.Broadcast
 }
 
 // gate is one disk's.
@@ -499,12 +500,12 @@ func (g *gates) set(id string, to gate) {
 	g.mu.Lock()
 	g.of[id] = to
 	g.mu.Unlock()
-	g.changed.ring()
+	g.changed.Signal()
 }
 
 func (g *gates) pass(id string) {
 	for {
-		changed := g.changed.listen()
+		changed := g.changed.Listen()
 		g.mu.Lock()
 		now := g.of[id]
 		g.mu.Unlock()
@@ -586,7 +587,7 @@ func (w *world) bring(ctx context.Context, id string, dice *rand.Rand) {
 		if !slices.Contains(w.ids(), id) {
 			return // another exchange has taken its seat
 		}
-		if pause(ctx, time.Second) != nil {
+		if !wake.After(ctx, time.Second) {
 			w.wrongf("%s has no vote %v after it asked to join", id, exchangeIn)
 			return
 		}
@@ -606,7 +607,7 @@ func (w *world) invite(ctx context.Context, id string, dice *rand.Rand) (pki.Joi
 				return t, true
 			}
 		}
-		pause(ctx, time.Second)
+		wake.After(ctx, time.Second)
 	}
 	return pki.JoinToken{}, false
 }
@@ -624,7 +625,7 @@ func (w *world) votes(id string) bool {
 // dismiss takes a seat away, and ends the node when it has been told.
 func (w *world) dismiss(ctx context.Context, id string, dice *rand.Rand) {
 	for !w.dismissed(ctx, id, dice) {
-		if pause(ctx, time.Second) != nil {
+		if !wake.After(ctx, time.Second) {
 			w.wrongf("%s is not removed in %v", id, exchangeIn)
 			return
 		}

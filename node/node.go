@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -59,7 +60,7 @@ type Node struct {
 	space     space
 	transport *transport
 	acks      *acks
-	spread    wakeup // of spreadCommits
+	spread    chan struct{} // of capacity 1: wakes spreadCommits
 	raft      *raft.Raft
 	machine   *fsm.Machine
 	applied   *progress
@@ -79,7 +80,7 @@ type Node struct {
 	nextTimer deadline
 	closed    atomic.Bool // while it leads: there is no room for commands that need some
 	roster    *roster
-	stale     wakeup        // the roster may have changed
+	stale     chan struct{} // of capacity 1: the roster may have changed
 	gone      chan struct{} // closed when this node was removed
 	departed  sync.Once
 	orders    chan struct{} // of capacity 1: one order about members at a time
@@ -102,9 +103,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	c = c.withDefaults()
 	n := &Node{
-		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, spread: make(wakeup, 1),
+		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, spread: make(chan struct{}, 1),
 		began: time.Now(), unlocks: make(chan struct{}), peers: peers{fresh: freshFor * c.Timing.Probe, last: map[string]heard{}, clocks: map[string]clockReading{}},
-		roster: newRoster(c.Members), stale: make(wakeup, 1), gone: make(chan struct{}), orders: make(chan struct{}, 1),
+		roster: newRoster(c.Members), stale: make(chan struct{}, 1), gone: make(chan struct{}), orders: make(chan struct{}, 1),
 	}
 	n.clock = &clock{wall: n.Now}
 	now := n.Now
@@ -112,7 +113,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.metrics, n.tracer = newMetrics(c.Metrics), c.Tracing.Tracer("stoker")
 	_, off := n.tracer.(noop.Tracer)
 	n.tracing = !off
-	n.acks = newAcks(n.spread.wake)
+	n.acks = newAcks(func() { wake.Signal(n.spread) })
 	n.space = space{dir: c.Dir, least: c.MinFree, ask: c.disk, log: c.Log}
 	n.self = c.Members[slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == c.ID })]
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -206,7 +207,7 @@ func (n *Node) openDisk() (snaps raft.SnapshotStore, empty bool, err error) {
 	n.machine.Subscribe(func(c fsm.Changes) {
 		n.nextTimer.set(c.NextTimer)
 		if c.Members {
-			n.stale.wake()
+			wake.Signal(n.stale)
 		}
 	})
 	n.machine.Subscribe(n.metrics.totals.add)
@@ -235,8 +236,7 @@ func (n *Node) openPort() error {
 	// byte restored and synced at the other end: be generous, a follower that is
 	// sent the same snapshot again and again never catches up (issue 697).
 	n.transport.TimeoutScale = 64 << 10
-	in := &intake{from: n.transport.NetworkTransport.Consumer(), to: n.transport.taken, space: &n.space, seated: n.seated, done: n.port.ctx.Done(), wg: &n.port.wg}
-	n.port.wg.Go(func() { in.run(n.machine.Index) })
+	n.port.wg.Go(n.intake)
 	n.mux.Handle("POST "+pathBootstrap, n.nursery)
 	n.server = newServer(n.port.handler)
 	n.server.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
@@ -269,7 +269,7 @@ func (n *Node) serve() {
 	}}
 	n.batcher = &batcher{
 		raft: n.raft, clock: n.clock, level: n.machine.Level, rows: n.machine.Rows, room: n.roomHere,
-		done: n.spread.wake, metrics: n.metrics, settled: n.settled,
+		done: func() { wake.Signal(n.spread) }, metrics: n.metrics, settled: n.settled,
 	}
 	n.batcher.begin()
 	n.machine.Subscribe(n.tellMoves)
@@ -292,7 +292,7 @@ func (n *Node) serve() {
 	n.WhileRunning(n.compare)
 	n.WhileRunning(n.scrub)
 	n.wg.Go(func() { n.compact(n.ctx, worthCompacting) })
-	n.cfg.Metrics.MustRegister(collector(n.collect), collector(n.collectSurvey))
+	n.cfg.Metrics.MustRegister(Collector(n.collect), Collector(n.collectSurvey))
 	n.WhileRunning(n.tendIdentity)
 	n.WhileLeader("genesis", n.genesis)
 	n.WhileLeader("timers", n.timers)
@@ -338,7 +338,7 @@ func (n *Node) Yield(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		if pause(ctx, retryEvery) != nil {
+		if !wake.After(ctx, retryEvery) {
 			n.log.Info("leadership was not handed over; the others elect", "err", err)
 			return
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/pki"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // port is the cluster port: one listener, TLS on every connection, and behind
@@ -70,7 +71,7 @@ func (p *port) accept() {
 				return
 			}
 			p.log.Warn("accept on the cluster port", "err", err)
-			if pause(p.ctx, 100*time.Millisecond) != nil { // out of file descriptors, most likely: let some go
+			if !wake.After(p.ctx, 100*time.Millisecond) { // out of file descriptors, most likely: let some go
 				return
 			}
 			continue
@@ -404,7 +405,7 @@ const keepsUp = 256
 // probe asks another member's status, again and again, until ctx ends, and says
 // where this node listens.
 func (n *Node) probe(ctx context.Context, member string) {
-	for range every(ctx, n.cfg.Timing.Probe) {
+	for range wake.Every(ctx, n.cfg.Timing.Probe) {
 		n.probeOnce(ctx, member)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // Consistency says what a read must have seen.
@@ -68,8 +69,9 @@ func (n *Node) Read(ctx context.Context, c Consistency) (*fsm.View, error) {
 	}
 	index := c.index
 	if c.mode == atLeast {
-		if err := n.sameEpoch(c.epoch); err != nil {
-			return nil, err
+		// Waiting does not help a node that knows a later epoch. One that knows an earlier one may be about to hear of the restore.
+		if is := peek(n, (*fsm.View).Epoch); is > c.epoch {
+			return nil, otherEpoch(c.epoch, is)
 		}
 	} else {
 		var err error
@@ -128,17 +130,6 @@ func (n *Node) catchUp(ctx context.Context, index uint64) error {
 	defer cancel()
 	if err := n.applied.wait(soon, index); err != nil {
 		return errors.Join(ErrBehind, err)
-	}
-	return nil
-}
-
-// sameEpoch refuses at once what waiting would not help: this node knows a later
-// epoch. A node that knows an earlier one may be about to hear of the restore.
-func (n *Node) sameEpoch(epoch uint64) error {
-	v := n.machine.View()
-	defer v.Close()
-	if v.Epoch() > epoch {
-		return otherEpoch(epoch, v.Epoch())
 	}
 	return nil
 }
@@ -203,7 +194,7 @@ func (n *Node) confirm(ctx context.Context) (uint64, error) {
 		n.raft.VerifyLeader() // only to have heartbeats sent now; its answer proves nothing (issue 695)
 	}
 	for {
-		changed, ended := n.acks.changed.listen(), n.lead.changed.listen()
+		changed, ended := n.acks.changed.Listen(), n.lead.changed.Listen()
 		if n.raft.CurrentTerm() != term {
 			return 0, errNotLeading
 		}
@@ -276,25 +267,24 @@ func (n *Node) voters() (peers []raft.ServerID, quorum int) {
 // Ready returns once this node can serve linearizable reads of a cluster that
 // has begun (where Config.Genesis says how), and opens its secrets.
 func (n *Node) Ready(ctx context.Context) error {
-	for {
-		v, err := n.Read(ctx, Linearizable)
-		if err != nil {
-			return err
-		}
-		index, begun := v.Index(), v.Epoch() != 0 || n.cfg.Genesis == nil
-		v.Close()
-		if begun {
-			select {
-			case <-n.unlocks:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		if err := n.applied.wait(ctx, index+1); err != nil {
-			return fmt.Errorf("node: the cluster has not begun: %w", err)
-		}
+	if err := n.sync(ctx); err != nil {
+		return err
 	}
+	select {
+	case <-n.unlocks: // watchSealKey has read a cluster that has begun
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("node: the cluster has not begun: %w", ctx.Err())
+	}
+}
+
+// sync returns once this node has applied all that was acknowledged before the call.
+func (n *Node) sync(ctx context.Context) error {
+	v, err := n.Read(ctx, Linearizable)
+	if err == nil {
+		v.Close()
+	}
+	return err
 }
 
 // rounds shares answers among those who ask at the same time. One round is under
@@ -379,7 +369,7 @@ type acks struct {
 
 	mu      sync.Mutex
 	peers   map[raft.ServerID]*ack
-	changed bell
+	changed wake.Broadcast
 	stored  func() // called when a peer confirmed new entries
 }
 
@@ -434,7 +424,7 @@ func (a *acks) record(peer raft.ServerID, req *raft.AppendEntriesRequest, resp *
 		p.sent = max(p.sent, sent)
 	}
 	a.mu.Unlock()
-	a.changed.ring()
+	a.changed.Signal()
 	if len(req.Entries) > 0 {
 		a.stored()
 	}

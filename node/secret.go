@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // ErrNoSecret: nobody has put a secret of that name.
@@ -214,7 +215,7 @@ func (n *Node) watchSealKey() {
 			err = n.applied.wait(n.ctx, index+1)
 		}
 		if err != nil {
-			pause(n.ctx, retryEvery)
+			wake.After(n.ctx, retryEvery)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -122,7 +123,7 @@ const (
 // compact looks every Timing.Compact whether the state's file is worth writing anew, until ctx ends. It is each node's own business: no
 // row changes, and nobody but the disk notices.
 func (n *Node) compact(ctx context.Context, worth func(s store.Stats, spare int64) bool) {
-	for rest := n.cfg.Timing.Compact; pause(ctx, rest) == nil; {
+	for rest := n.cfg.Timing.Compact; wake.After(ctx, rest); {
 		if _, free := n.space.last(); !worth(n.machine.Stats(), free-n.space.least) {
 			continue
 		}

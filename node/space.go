@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // ErrStorageFull: the disks have no room for more. Nothing was written.
@@ -130,7 +132,7 @@ func (s *space) take(bytes, keeps int64) error {
 
 // watchSpace looks every second, until ctx ends.
 func (n *Node) watchSpace(ctx context.Context) {
-	for range every(ctx, time.Second) {
+	for range wake.Every(ctx, time.Second) {
 		n.space.look()
 		n.space.stuck() // what it misses is missed, whether somebody asks or not
 	}

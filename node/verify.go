@@ -20,6 +20,7 @@ import (
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/store"
 )
 
@@ -335,7 +336,7 @@ func (n *Node) Divergence() Divergence {
 
 // compare runs until ctx ends.
 func (n *Node) compare(ctx context.Context) {
-	for range every(ctx, n.cfg.Timing.Probe) {
+	for range wake.Every(ctx, n.cfg.Timing.Probe) {
 		differ := n.compared.check(n.machine)
 		maps.DeleteFunc(differ, func(member string, _ uint64) bool {
 			_, up := n.peers.get(member)
@@ -415,7 +416,7 @@ type Scrub struct {
 // scrub walks until ctx ends. Behind the first walk it looks at the newest snapshot, of which a start reads no more than its head.
 func (n *Node) scrub(ctx context.Context) {
 	look := sync.OnceFunc(n.scrubSnapshot)
-	for rest := n.cfg.Timing.Scrub / 4; pause(ctx, rest) == nil; {
+	for rest := n.cfg.Timing.Scrub / 4; wake.After(ctx, rest); {
 		s, err := n.scrubOnce(ctx, breathing(ctx, breathFor, time.Second))
 		if err != nil {
 			return // ctx has ended
@@ -451,9 +452,9 @@ func breathing(ctx context.Context, rest, most time.Duration) func(int) error {
 		if read += bytes; read < scrubStep {
 			return nil
 		}
-		err := pause(ctx, min(rest*time.Since(since), most))
+		wake.After(ctx, min(rest*time.Since(since), most))
 		read, since = 0, time.Now()
-		return err
+		return ctx.Err()
 	}
 }
 
@@ -570,10 +571,10 @@ type surveyed struct {
 
 // survey walks again and again, until ctx ends. It is what tells that a ledger is not in balance.
 func (n *Node) survey(ctx context.Context) {
-	for checked := 0; ctx.Err() == nil; pause(ctx, walkPause) {
+	for checked := 0; ctx.Err() == nil; wake.After(ctx, walkPause) {
 		var s fsm.Survey
 		for !n.surveyStep(&s) {
-			if pause(ctx, stepPause) != nil {
+			if !wake.After(ctx, stepPause) {
 				return
 			}
 		}

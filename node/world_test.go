@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // What is checked, in words.
@@ -689,7 +690,7 @@ func (w *world) meanwhile(do func(dice *rand.Rand, sleep func(ms int) bool)) (en
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var doing sync.WaitGroup
 	doing.Go(func() {
-		do(dice, func(ms int) bool { return pause(ctx, time.Duration(1+dice.IntN(ms))*time.Millisecond) == nil })
+		do(dice, func(ms int) bool { return wake.After(ctx, time.Duration(1+dice.IntN(ms))*time.Millisecond) })
 	})
 	return func() {
 		cancel()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 )
 
@@ -47,9 +48,8 @@ type broker struct {
 }
 
 func newBroker(n *node.Node, log *slog.Logger, term uint64) *broker {
-	b := &broker{node: n, log: log, term: term, done: make(chan struct{}), wake: make(chan struct{}, 1), news: 1, began: time.Now(),
-		line: newLine(), book: newBook(), parked: newParked(), progress: newBoard(term), callers: callers{}}
-	return b
+	return &broker{node: n, log: log, term: term, done: make(chan struct{}), wake: make(chan struct{}, 1), news: 1, began: time.Now(),
+		line: newLine(), book: newBook(), progress: newBoard(term), callers: callers{}}
 }
 
 // run matches and expires until the term ends.
@@ -86,7 +86,7 @@ func (b *broker) retryAt() time.Time {
 	if !b.retry.IsZero() && !b.retry.After(time.Now()) {
 		b.retry = time.Time{}
 		b.news++
-		b.poke()
+		wake.Signal(b.wake)
 	}
 	return b.retry
 }
@@ -138,7 +138,7 @@ func (b *broker) hear(c fsm.Changes) {
 			if last {
 				b.progress.drop(job)
 			}
-			b.parked.wake([]string{job}, nil) // its holder may not know that it lost it
+			b.parked.jobs.Each([]string{job}, wake.Signal) // its holder may not know that it lost it
 		case l.Confirmed:
 			b.book.renew(l.Fence)
 		case l.Granted != nil:
@@ -150,17 +150,11 @@ func (b *broker) hear(c fsm.Changes) {
 		b.news++
 	}
 	b.states = append(b.states, c.Workers...)
-	b.parked.wake(c.Jobs, c.Workers)
+	b.parked.jobs.Each(c.Jobs, wake.Signal)
+	b.parked.workers.Each(c.Workers, wake.Signal)
 	b.mu.Unlock()
 	if c.Ready || len(c.Leases) > 0 || len(c.Workers) > 0 {
-		b.poke()
-	}
-}
-
-func (b *broker) poke() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
+		wake.Signal(b.wake)
 	}
 }
 
@@ -244,7 +238,7 @@ func (b *broker) join(w *waiter, known fsm.Worker) {
 	}
 	if b.line.add(w, known.Missing, b.news) {
 		b.seen = 0
-		b.poke()
+		wake.Signal(b.wake)
 	}
 }
 
@@ -532,7 +526,7 @@ func (b *broker) handOut(asked []*waiter, a fsm.LeasedWork, err error, news uint
 	v := b.node.View()
 	defer v.Close()
 	b.mu.Lock()
-	defer b.poke()
+	defer wake.Signal(b.wake)
 	defer b.mu.Unlock()
 	b.matching = false
 	for i, w := range asked {
@@ -747,7 +741,7 @@ func (b *broker) name(ctx context.Context, c fsm.ExpireLeases) {
 	}
 	b.log.Warn("queue: the end of leases was not answered; they are named again", "leases", len(c.Leases), "err", err)
 	b.mu.Lock()
-	defer b.poke()
+	defer wake.Signal(b.wake)
 	defer b.mu.Unlock()
 	for _, l := range c.Leases {
 		b.book.unname(l.Fence)

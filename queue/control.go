@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/akfldk1028/stoker/internal/wake"
 )
 
 // ControlAsk is one parked request of a worker: it renews all its leases, brings
@@ -37,59 +39,18 @@ type LeaseState struct {
 
 // parked are the control requests that wait, by what they wait for.
 type parked struct {
-	jobs    map[string]map[*bell]bool
-	workers map[string]map[*bell]bool
-}
-
-// bell wakes one parked request.
-type bell struct{ rung chan struct{} } // holds one
-
-func newParked() parked {
-	return parked{jobs: map[string]map[*bell]bool{}, workers: map[string]map[*bell]bool{}}
-}
-
-func (p *parked) wake(jobs, workers []string) {
-	ring := func(bells map[*bell]bool) {
-		for b := range bells {
-			select {
-			case b.rung <- struct{}{}:
-			default:
-			}
-		}
-	}
-	for _, j := range jobs {
-		ring(p.jobs[j])
-	}
-	for _, w := range workers {
-		ring(p.workers[w])
-	}
-}
-
-func hang(in map[string]map[*bell]bool, key string, b *bell) {
-	if in[key] == nil {
-		in[key] = map[*bell]bool{}
-	}
-	in[key][b] = true
-}
-
-func unhang(in map[string]map[*bell]bool, key string, b *bell) {
-	delete(in[key], b)
-	if len(in[key]) == 0 {
-		delete(in, key)
-	}
+	jobs, workers wake.Subscribers[chan<- struct{}]
 }
 
 // control renews the worker's leases at once and answers as soon as there is
 // something that the worker does not know, at the latest after ask.Wait.
 func (b *broker) control(ctx context.Context, ask ControlAsk) (ControlAnswer, error) {
-	listen := &bell{rung: make(chan struct{}, 1)}
+	listen := make(chan struct{}, 1)
 	jobs := b.renewAll(ask, listen)
 	defer func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		unhang(b.parked.workers, ask.Worker, listen)
+		b.parked.workers.Remove(ask.Worker, listen)
 		for _, j := range jobs {
-			unhang(b.parked.jobs, j, listen)
+			b.parked.jobs.Remove(j, listen)
 		}
 	}()
 	timeout := time.NewTimer(ask.Wait)
@@ -100,7 +61,7 @@ func (b *broker) control(ctx context.Context, ask ControlAsk) (ControlAnswer, er
 			return a, nil
 		}
 		select {
-		case <-listen.rung:
+		case <-listen:
 		case <-timeout.C:
 			return a, nil
 		case <-ctx.Done():
@@ -111,18 +72,18 @@ func (b *broker) control(ctx context.Context, ask ControlAsk) (ControlAnswer, er
 	}
 }
 
-// renewAll renews the leases, notes progress, and hangs the bell up where news
+// renewAll renews the leases, notes progress, and subscribes where news
 // will come from.
-func (b *broker) renewAll(ask ControlAsk, listen *bell) (jobs []string) {
+func (b *broker) renewAll(ask ControlAsk, listen chan<- struct{}) (jobs []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	hang(b.parked.workers, ask.Worker, listen)
+	b.parked.workers.Add(ask.Worker, listen)
 	for _, l := range ask.Leases {
 		r := b.book.leases[l.Fence]
 		if r == nil || r.lease.Worker != ask.Worker {
 			continue // look says that it is lost
 		}
-		hang(b.parked.jobs, r.lease.Job, listen)
+		b.parked.jobs.Add(r.lease.Job, listen)
 		jobs = append(jobs, r.lease.Job)
 		if b.book.renew(l.Fence) {
 			b.progress.note(r.lease.Job, l.Progress, r.lease.Granted)

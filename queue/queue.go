@@ -1,17 +1,18 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/store"
 )
@@ -21,22 +22,18 @@ type Queue struct {
 	node *node.Node
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	broker  *broker       // nil unless this node leads
-	changed chan struct{} // closed when broker changes
+	broker  atomic.Pointer[broker] // nil unless this node leads
+	changed wake.Broadcast         // when broker does
 }
 
 // New joins the node's queue to those of the other nodes. A nil log discards.
 func New(n *node.Node, log *slog.Logger) *Queue {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	q := &Queue{node: n, log: log, changed: make(chan struct{})}
+	q := &Queue{node: n, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	n.Subscribe(q.hear)
 	for _, e := range []interface{ serve(*Queue) }{polls, beats, controls, follows, depths, heards, silences} {
 		e.serve(q)
 	}
-	n.Metrics().MustRegister(gauges{q})
+	n.Metrics().MustRegister(node.Collector(q.collect))
 	n.WhileLeader("queue", q.lead)
 	return q
 }
@@ -108,24 +105,13 @@ func (q *Queue) lead(ctx context.Context, term uint64) {
 }
 
 func (q *Queue) set(b *broker) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.broker = b
-	close(q.changed)
-	q.changed = make(chan struct{})
-}
-
-// current gives the broker if this node leads, and a channel that closes when
-// that changes.
-func (q *Queue) current() (*broker, <-chan struct{}) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.broker, q.changed
+	q.broker.Store(b)
+	q.changed.Signal()
 }
 
 // hear passes the machine's changes to the broker; it must not block.
 func (q *Queue) hear(c fsm.Changes) {
-	if b, _ := q.current(); b != nil {
+	if b := q.broker.Load(); b != nil {
 		b.hear(c)
 	}
 }
@@ -185,7 +171,8 @@ func (e endpoint[M, A]) ask(ctx context.Context, q *Queue, wait time.Duration, m
 	ctx, cancel := context.WithDeadline(ctx, until.Add(patience))
 	defer cancel()
 	for {
-		b, changed := q.current()
+		changed := q.changed.Listen()
+		b := q.broker.Load()
 		if m := message(max(time.Until(until), 0)); b != nil {
 			a, err = e.answer(b, ctx, m)
 		} else {
@@ -196,10 +183,7 @@ func (e endpoint[M, A]) ask(ctx context.Context, q *Queue, wait time.Duration, m
 			return a, err
 		}
 		q.log.Debug("queue: no answer from the leader yet", "err", err)
-		select {
-		case <-changed:
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !wake.Within(ctx, changed, pause) {
 			return a, fmt.Errorf("queue: %w", node.ErrUnavailable)
 		}
 	}
@@ -232,20 +216,16 @@ const maxMessage = 1 << 20
 func (e endpoint[M, A]) serve(q *Queue) {
 	q.node.Handle("POST "+e.path, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var m M
-		body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxMessage))
-		if err == nil {
-			err = fsm.Decode(body, &m)
-		}
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
+		if !node.ReadCBOR(w, req, maxMessage, &m) {
 			return
 		}
-		b, _ := q.current()
+		b := q.broker.Load()
 		if b == nil {
 			http.Error(w, errNotLeading.Error(), http.StatusMisdirectedRequest)
 			return
 		}
 		var r reply[A]
+		var err error
 		if r.Answer, err = e.answer(b, req.Context(), m); err != nil && !errors.As(err, &r.Refusal) {
 			http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 			return

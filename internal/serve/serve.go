@@ -24,6 +24,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/history"
 	"github.com/akfldk1028/stoker/internal/objects"
 	"github.com/akfldk1028/stoker/internal/setup"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/internal/webhook"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
@@ -123,10 +124,7 @@ func leave(ctx context.Context, server *handlers.Server, n *node.Node) error {
 	server.Leave()
 	n.Yield(ctx)
 	if len(n.Members()) > 1 {
-		select {
-		case <-time.After(linger):
-		case <-ctx.Done():
-		}
+		wake.After(ctx, linger)
 	}
 	return errors.Join(server.Shutdown(ctx), n.Stop(ctx))
 }
