@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	mathrand "math/rand/v2"
 	"net/http"
 	"net/url"
@@ -425,115 +424,6 @@ func fullJitter() backoff.BackOff {
 	b.Multiplier = 2
 	b.MaxInterval = 2 * time.Second
 	return b
-}
-
-// resend delivers what earlier lives left in the spool, until ctx ends. An error means that the cluster refuses this worker
-// altogether.
-func (s *shift) resend(ctx context.Context) error {
-	all, err := s.spool.left()
-	if err != nil {
-		s.log.Error("left in the spool", "err", err)
-	}
-	for _, o := range all {
-		receipt, err := s.queue.Results(ctx, o.Lease, o.Results...)
-		var refused *Error
-		switch {
-		case err == nil:
-			s.log.Info("spooled results delivered", "lease", o.Lease, "processed", receipt.Processed, "duplicates", receipt.Duplicates)
-		case Is(err, CodeLeaseLost):
-			s.log.Warn("spooled results came too late", "lease", o.Lease, "items", len(o.Results))
-		case ctx.Err() != nil:
-			return nil
-		case errors.As(err, &refused) && (refused.Status == 401 || refused.Status == 403):
-			return fmt.Errorf("worker %s: %w", s.worker.ID, err)
-		case errors.As(err, &refused) && refused.Status < 500:
-			s.log.Error("spooled results refused", "lease", o.Lease, "err", err)
-		default:
-			s.log.Error("spooled results not delivered", "lease", o.Lease, "err", err)
-			continue // the next life may have more luck
-		}
-		if err := s.spool.drop(o.Lease); err != nil {
-			s.log.Error("the spool does not work", "err", err)
-		}
-	}
-	return nil
-}
-
-// pass is a worker's session, or the knowledge that the cluster has none.
-type pass struct {
-	queue *Queue
-	log   *slog.Logger
-	boot  Boot
-
-	mu    sync.Mutex
-	given WorkerSession
-	again time.Time // when to ask an older cluster once more
-}
-
-// session is empty if there is none.
-func (p *pass) session() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.given.SessionID
-}
-
-// pollWait is how long the cluster would like polls to be parked, in seconds.
-func (p *pass) pollWait() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.given.PollWaitS > 0 {
-		return min(p.given.PollWaitS, 60)
-	}
-	return 30
-}
-
-// open asks for a session; nil and no error means that the cluster has none to give, now or a while ago.
-func (p *pass) open(ctx context.Context) (*WorkerSession, error) {
-	p.mu.Lock()
-	early := time.Now().Before(p.again)
-	p.mu.Unlock()
-	if early {
-		return nil, nil
-	}
-	given, err := p.queue.Session(ctx, p.boot)
-	switch {
-	case lacks(err):
-		p.log.Info("the cluster has no sessions; polls go without")
-		p.mu.Lock()
-		p.again = time.Now().Add(oldServer)
-		p.mu.Unlock()
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-	p.log.Info("session opened", "session", given.SessionID)
-	p.mu.Lock()
-	p.given = given
-	p.mu.Unlock()
-	return &given, nil
-}
-
-// goodbye is how long a worker's last word may take.
-const goodbye = 2 * time.Second
-
-// close says good-bye. A cluster that does not hear it finds out by itself.
-func (p *pass) close(ctx context.Context) {
-	session := p.session()
-	if session == "" {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, goodbye)
-	defer cancel()
-	if err := p.queue.Leave(ctx, Goodbye{WorkerID: p.boot.WorkerID, SessionID: session}); err != nil {
-		p.log.Debug("the good-bye was not heard", "err", err)
-	}
-}
-
-// forget makes the next open ask anew. The boot is the same: nothing of this life is taken back.
-func (p *pass) forget() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.given = WorkerSession{}
 }
 
 // errStalled is why a transfer or an event stream was given up on this node.

@@ -242,11 +242,8 @@ func mark(err error, cause Cause, after time.Duration) error {
 
 // causeOf gives the outermost mark; an unmarked error has none.
 func causeOf(err error) (cause Cause, after time.Duration) {
-	var f fault
-	if errors.As(err, &f) {
-		return f.cause, f.after
-	}
-	return "", 0
+	f, _ := errors.AsType[fault](err)
+	return f.cause, f.after
 }
 
 // seconds rounds up: asked again too early, the trouble is still there.

@@ -178,9 +178,7 @@ func (q *Queue) release(ctx context.Context, leaseID string, what Release, patie
 func (q *Queue) Callback(ctx context.Context, jobID, leaseID, key string, result ItemResult) (processed bool, err error) {
 	body := CallbackReport{result, key}
 	r := q.post(jobPath(jobID)+"/callback", body)
-	if leaseID != "" {
-		r.query = url.Values{"lease": {leaseID}}
-	}
+	r.query = queryOf("lease", leaseID)
 	var out CalledBack
 	_, _, err = q.client.call(ctx, r, &out)
 	return out.Processed, err

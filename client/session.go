@@ -16,12 +16,8 @@ type Session struct {
 
 // Token is the state to wait for, as in X-Stoker-Index; empty if there is none. A nil session has none.
 func (s *Session) Token() string {
-	if s == nil {
-		return ""
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.token
+	token, _ := s.begin()
+	return token
 }
 
 // begin gives what a call shall wait for and the mark to hand back to end. A nil session waits for nothing.

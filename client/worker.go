@@ -1,12 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -76,10 +78,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		return fmt.Errorf("worker: %w", err)
 	}
 	defer c.Close()
-	log := w.Log
-	if log == nil {
-		log = slog.Default()
-	}
+	log := cmp.Or(w.Log, slog.Default())
 	return newShift(w, c.Queue(), spool, log.With("worker", w.ID)).run(ctx)
 }
 
@@ -111,9 +110,9 @@ func (s *shift) take(ctx, life context.Context) error {
 		case grant != nil || time.Since(began) >= time.Second:
 			early.Reset()
 		case s.standing.drained():
-			s.rest(ctx, drainedPace)
+			sleep(ctx, drainedPace)
 		default: // a node that is leaving answers what is parked
-			s.rest(ctx, early.NextBackOff())
+			sleep(ctx, early.NextBackOff())
 		}
 	}
 }
@@ -153,7 +152,7 @@ func (s *shift) poll(ctx, life context.Context, slots int) (*Grant, error) {
 		err := s.open(ctx)
 		var answer Polled
 		if err == nil {
-			p.SessionID, p.WaitS, sent = s.pass.session(), s.wait(), true
+			p.SessionID, p.WaitS, sent = s.sessionID(), s.wait(), true
 			answer, err = s.queue.Poll(ctx, p)
 		}
 		var refused *Error
@@ -172,31 +171,55 @@ func (s *shift) poll(ctx, life context.Context, slots int) (*Grant, error) {
 			return nil, nil
 		case p.SessionID != "" && errors.As(err, &refused) && refused.Status == http.StatusNotFound:
 			s.log.Warn("the cluster does not know the session any more", "err", err)
-			s.pass.forget()
+			s.session.Store(&WorkerSession{}) // the boot stays the same: nothing of this life is taken back
 		case errors.As(err, &refused) && refused.Status < 500 && refused.Code != CodeRateLimited:
 			return nil, err
 		default:
 			s.log.Warn("no node answers the poll", "err", err)
 		}
-		s.rest(ctx, pace.NextBackOff())
+		sleep(ctx, pace.NextBackOff())
 	}
 }
 
 // open sees to the session, unless it must not be disturbed: to a cluster that had none of this worker a new one is a new boot, and
 // it would take back what is in work.
 func (s *shift) open(ctx context.Context) error {
-	if s.pass.session() != "" || len(s.keeper.held()) > 0 {
+	if s.sessionID() != "" || len(s.keeper.held()) > 0 || time.Now().Before(s.again) {
 		return nil
 	}
-	opened, err := s.pass.open(ctx)
-	if err != nil || opened == nil {
+	opened, err := s.queue.Session(ctx, s.boot)
+	switch {
+	case lacks(err):
+		s.log.Info("the cluster has no sessions; polls go without")
+		s.again = time.Now().Add(oldServer)
+		return nil
+	case err != nil:
 		return err
 	}
-	if opened.LeaseTTLS > 0 {
-		s.keeper.setTTL(time.Duration(opened.LeaseTTLS) * time.Second)
-	}
+	s.log.Info("session opened", "session", opened.SessionID)
+	s.session.Store(&opened)
+	s.keeper.setTTL(opened.LeaseTTLS)
 	s.standing.obey(opened.Directive)
 	return ctx.Err() // told to exit
+}
+
+// sessionID is empty if there is no session.
+func (s *shift) sessionID() string { return s.session.Load().SessionID }
+
+// goodbye is how long a worker's last word may take.
+const goodbye = 2 * time.Second
+
+// leave says good-bye. A cluster that does not hear it finds out by itself.
+func (s *shift) leave(ctx context.Context) {
+	session := s.sessionID()
+	if session == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, goodbye)
+	defer cancel()
+	if err := s.queue.Leave(ctx, Goodbye{WorkerID: s.boot.WorkerID, SessionID: session}); err != nil {
+		s.log.Debug("the good-bye was not heard", "err", err)
+	}
 }
 
 // wait is how long a poll is parked, in seconds.
@@ -204,7 +227,10 @@ func (s *shift) wait() int {
 	if s.worker.Wait > 0 {
 		return int(s.worker.Wait / time.Second)
 	}
-	return s.pass.pollWait()
+	if advised := s.session.Load().PollWaitS; advised > 0 {
+		return min(advised, 60)
+	}
+	return 30
 }
 
 // sweep collects the grant that may have been on its way when the poll was broken off, and gives it back at once; else nobody
@@ -223,13 +249,6 @@ func (s *shift) sweep(life context.Context, p Poll) {
 	}
 }
 
-func (s *shift) rest(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}
-
 // shift is one Run of a worker: slots that take leases, and the keeper that holds them.
 type shift struct {
 	worker   *Worker
@@ -238,10 +257,13 @@ type shift struct {
 	log      *slog.Logger
 	keeper   *keeper
 	standing *standing
-	pass     *pass
 	free     chan struct{} // a token per idle slot
 	leases   sync.WaitGroup
 	handlers sync.WaitGroup
+
+	boot    Boot
+	session atomic.Pointer[WorkerSession] // never nil; its zero value: there is none
+	again   time.Time                     // when to ask an older cluster for a session once more; the polling goroutine's own
 }
 
 func newShift(w *Worker, q *Queue, spool *spool, log *slog.Logger) *shift {
@@ -251,11 +273,12 @@ func newShift(w *Worker, q *Queue, spool *spool, log *slog.Logger) *shift {
 		standing: &standing{log: log, grace: w.Grace},
 		free:     make(chan struct{}, max(w.Slots, 1)),
 	}
-	s.pass = &pass{queue: q, log: log, boot: Boot{
+	s.boot = Boot{
 		WorkerID: w.ID, BootID: rand.Text(), Slots: cap(s.free), Presets: w.Presets, GPU: w.GPU, VRAMMB: w.VRAMMB, SDK: "stoker-go",
 		Reads: w.Reads, MaxMegapixels: w.MaxMegapixels,
-	}}
-	s.keeper.session, s.keeper.obey = s.pass.session, s.standing.obey
+	}
+	s.session.Store(&WorkerSession{})
+	s.keeper.session, s.keeper.obey = s.sessionID, s.standing.obey
 	for range cap(s.free) {
 		s.vacate()
 	}
@@ -274,17 +297,16 @@ func (s *shift) run(ctx context.Context) error {
 	keeping, rest := context.WithCancel(life)
 	defer rest()
 	var keeper sync.WaitGroup
-	keeper.Go(func() { s.keeper.keep(keeping) })
+	keeper.Go(func() { s.keeper.listen(keeping) })
+	keeper.Go(func() { s.keeper.tell(keeping) })
 	refused := s.work(taking, life)
 
 	s.log.Info("worker draining", "grace", s.worker.Grace)
 	idle := make(chan struct{})
 	go func() { s.leases.Wait(); close(idle) }()
-	grace := time.NewTimer(s.worker.Grace)
-	defer grace.Stop()
 	select {
 	case <-idle:
-	case <-grace.C:
+	case <-time.After(s.worker.Grace):
 	}
 	last := time.AfterFunc(lastWords, end)
 	defer last.Stop()
@@ -293,7 +315,7 @@ func (s *shift) run(ctx context.Context) error {
 	rest()
 	keeper.Wait()
 	s.handlers.Wait()
-	s.pass.close(context.WithoutCancel(ctx))
+	s.leave(context.WithoutCancel(ctx))
 	s.log.Info("worker stopped")
 	return refused
 }
@@ -306,6 +328,38 @@ func (s *shift) work(ctx, life context.Context) error {
 	}
 	s.log.Info("worker started", "slots", cap(s.free), "presets", s.worker.Presets)
 	return s.take(ctx, life)
+}
+
+// resend delivers what earlier lives left in the spool, until ctx ends. An error means that the cluster refuses this worker
+// altogether.
+func (s *shift) resend(ctx context.Context) error {
+	all, err := s.spool.left()
+	if err != nil {
+		s.log.Error("left in the spool", "err", err)
+	}
+	for _, o := range all {
+		receipt, err := s.queue.Results(ctx, o.Lease, o.Results...)
+		var refused *Error
+		switch {
+		case err == nil:
+			s.log.Info("spooled results delivered", "lease", o.Lease, "processed", receipt.Processed, "duplicates", receipt.Duplicates)
+		case Is(err, CodeLeaseLost):
+			s.log.Warn("spooled results came too late", "lease", o.Lease, "items", len(o.Results))
+		case ctx.Err() != nil:
+			return nil
+		case errors.As(err, &refused) && (refused.Status == 401 || refused.Status == 403):
+			return fmt.Errorf("worker %s: %w", s.worker.ID, err)
+		case errors.As(err, &refused) && refused.Status < 500:
+			s.log.Error("spooled results refused", "lease", o.Lease, "err", err)
+		default:
+			s.log.Error("spooled results not delivered", "lease", o.Lease, "err", err)
+			continue // the next life may have more luck
+		}
+		if err := s.spool.drop(o.Lease); err != nil {
+			s.log.Error("the spool does not work", "err", err)
+		}
+	}
+	return nil
 }
 
 // giveBack ends everything that is in work, on all leases at once: one that has trouble must not delay the others.
@@ -351,12 +405,7 @@ func (s *shift) loaded() []string {
 }
 
 // vacate frees a slot. A grant of more items than were asked for would free more than there are.
-func (s *shift) vacate() {
-	select {
-	case s.free <- struct{}{}:
-	default:
-	}
-}
+func (s *shift) vacate() { ring(s.free) }
 
 // Why an item's context ended, as context.Cause tells it.
 var (
@@ -446,11 +495,8 @@ type Result struct {
 
 // outcome is what to tell the cluster of a handler's end after took. over says that its budget had run out.
 func (i *Item) outcome(made Result, err error, took time.Duration, over bool) ItemResult {
-	r := ItemResult{Idx: i.Idx, Status: Done, OutputKey: made.OutputKey, PreviewKey: made.PreviewKey, GPUMillis: i.gpuMillis(took)}
+	r := ItemResult{Idx: i.Idx, Status: Done, OutputKey: cmp.Or(made.OutputKey, i.OutputKey), PreviewKey: made.PreviewKey, GPUMillis: i.gpuMillis(took)}
 	if err == nil {
-		if r.OutputKey == "" {
-			r.OutputKey = i.OutputKey
-		}
 		if r.PreviewKey == "" && i.previewed.Load() {
 			r.PreviewKey = i.PreviewKey
 		}
@@ -572,10 +618,7 @@ func (b *budget) moved(left int) {
 func (l *lease) outOfTime(ctx context.Context) {
 	l.mu.Lock()
 	l.budget.clock = nil
-	var late []*Item
-	for _, item := range l.working {
-		late = append(late, item)
-	}
+	late := slices.Collect(maps.Values(l.working))
 	l.mu.Unlock()
 	if len(late) == 0 {
 		return

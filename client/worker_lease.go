@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,7 +31,8 @@ type lease struct {
 	told    map[int]int64      // the progress that the cluster knows
 	dropped map[int]bool       // the cancels that we know
 	lost    bool
-	over    chan struct{} // closed when nothing is open any more
+	ended   bool          // nothing is open any more
+	over    chan struct{} // closed then
 	budget  budget
 
 	spooling sync.Mutex // held while the spool's file is brought up to date; before mu
@@ -47,8 +50,14 @@ func newLease(q *Queue, g *Grant, spool *spool, log *slog.Logger) *lease {
 	}
 }
 
-// ttl is how long the cluster waits for the first sign of life.
-func (l *lease) ttl() time.Duration { return time.Duration(max(l.grant.TTLS, 3)) * time.Second }
+// shortestTTL is how long the cluster waits for the first sign of life of the most urgent lease.
+func shortestTTL(leases []*lease) time.Duration {
+	ttl := leases[0].grant.TTLS
+	for _, l := range leases {
+		ttl = min(ttl, l.grant.TTLS)
+	}
+	return time.Duration(max(ttl, 3)) * time.Second
+}
 
 // begin opens every item before any starts, so that the lease cannot seem over while it begins. A warm worker has the model in
 // memory. moved is called when an item has progressed.
@@ -213,17 +222,9 @@ func (l *lease) takeAll() map[int]*Item {
 func (l *lease) settle() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.working) == 0 && l.sending == 0 && !l.ended() {
+	if len(l.working) == 0 && l.sending == 0 && !l.ended {
+		l.ended = true
 		close(l.over)
-	}
-}
-
-func (l *lease) ended() bool {
-	select {
-	case <-l.over:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -231,7 +232,7 @@ func (l *lease) ended() bool {
 func (l *lease) open() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.lost && !l.ended()
+	return !l.lost && !l.ended
 }
 
 // jot brings the spool's file up to date. After an acknowledgement it may stay behind, but must go with the last result.
@@ -320,11 +321,11 @@ type keeper struct {
 	obey    func(Directive) bool
 	wake    chan struct{} // a lease was added
 	moved   chan struct{} // an item progressed
+	ttl     atomic.Int64  // seconds, as the cluster last said; zero: not yet
 
 	mu     sync.Mutex
 	leases map[string]*lease
-	ttl    time.Duration // as the cluster last said; zero: not yet
-	old    time.Time     // until then it is taken for one that has no control
+	old    time.Time // until then the cluster is taken for one that has no control
 }
 
 func newKeeper(q *Queue, worker string, log *slog.Logger) *keeper {
@@ -373,14 +374,6 @@ func (k *keeper) ids() (ids []string) {
 	return ids
 }
 
-// keep runs until ctx ends.
-func (k *keeper) keep(ctx context.Context) {
-	var both sync.WaitGroup
-	both.Go(func() { k.listen(ctx) })
-	both.Go(func() { k.tell(ctx) })
-	both.Wait()
-}
-
 // listen renews and hears.
 func (k *keeper) listen(ctx context.Context) {
 	for ctx.Err() == nil {
@@ -391,10 +384,7 @@ func (k *keeper) listen(ctx context.Context) {
 		leases := k.held()
 		switch {
 		case len(leases) == 0:
-			select {
-			case <-k.wake:
-			case <-ctx.Done():
-			}
+			k.rest(ctx, nil)
 		case k.isOld():
 			k.beat(ctx, leases)
 		default:
@@ -434,14 +424,14 @@ func (k *keeper) park(ctx context.Context, leases []*lease) {
 	case err == nil:
 		ended := slices.ContainsFunc(leases, func(l *lease) bool { return !l.open() }) // may be all that there was to say
 		if !k.heed(answer) && !grown && !ended && time.Since(began) < wait {
-			k.rest(ctx, pause)
+			k.rest(ctx, time.After(pause))
 		}
 	case grown || ctx.Err() != nil:
 	case lacks(err):
 		k.takeForOld()
 	default:
 		k.log.Warn("control failed", "err", err)
-		k.rest(ctx, pause)
+		k.rest(ctx, time.After(pause))
 	}
 }
 
@@ -459,9 +449,7 @@ func (k *keeper) ask(leases []*lease) Control {
 
 // heed does what an answer says and reports whether any of it was news.
 func (k *keeper) heed(answer Controlled) (news bool) {
-	if answer.TTLS > 0 {
-		k.setTTL(time.Duration(answer.TTLS) * time.Second)
-	}
+	k.setTTL(answer.TTLS)
 	for _, state := range answer.Leases {
 		if l := k.lease(state.LeaseID); l != nil && l.drop(state.Cancel) {
 			news = true
@@ -518,31 +506,20 @@ func (k *keeper) tell(ctx context.Context) {
 			k.log.Warn("progress not told", "err", err)
 			ring(k.moved)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		sleep(ctx, pause)
 	}
 }
 
 // wait is how long a control for leases may be parked: a third of their life, so that a node which hangs costs none.
 func (k *keeper) wait(leases []*lease) time.Duration {
-	k.mu.Lock()
-	ttl := k.ttl
-	k.mu.Unlock()
-	if ttl == 0 {
-		ttl = leases[0].ttl()
-		for _, l := range leases {
-			ttl = min(ttl, l.ttl())
-		}
-	}
+	ttl := cmp.Or(time.Duration(k.ttl.Load())*time.Second, shortestTTL(leases))
 	return max(min(ttl/3, longestEar).Truncate(time.Second), time.Second)
 }
 
-func (k *keeper) setTTL(ttl time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.ttl = ttl
+func (k *keeper) setTTL(seconds int) {
+	if seconds > 0 {
+		k.ttl.Store(int64(seconds))
+	}
 }
 
 func (k *keeper) isOld() bool {
@@ -559,10 +536,10 @@ func (k *keeper) takeForOld() {
 	ring(k.wake)
 }
 
-// rest waits for d or a new lease.
-func (k *keeper) rest(ctx context.Context, d time.Duration) {
+// rest waits for a new lease, or the timeout if there is one.
+func (k *keeper) rest(ctx context.Context, timeout <-chan time.Time) {
 	select {
-	case <-time.After(d):
+	case <-timeout:
 	case <-k.wake:
 	case <-ctx.Done():
 	}
@@ -578,21 +555,14 @@ func ring(bell chan struct{}) {
 
 // beat is a heartbeat for each lease, and the time until the next.
 func (k *keeper) beat(ctx context.Context, leases []*lease) {
-	every := leases[0].ttl() / 3
-	for _, l := range leases {
-		every = min(every, l.ttl()/3)
-	}
+	every := shortestTTL(leases) / 3
 	next := time.After(every)
 	var all sync.WaitGroup
 	for _, l := range leases {
 		all.Go(func() { l.beat(ctx, every) })
 	}
 	all.Wait()
-	select {
-	case <-next:
-	case <-k.wake:
-	case <-ctx.Done():
-	}
+	k.rest(ctx, next)
 }
 
 // beat renews one lease the old way.

@@ -134,7 +134,7 @@ func (c *call) download(user string) error {
 	h := &c.http.Response.Header
 	if !state.Ready {
 		h.Set(fasthttp.HeaderRetryAfter, strconv.Itoa(retryAfter))
-		c.write(fasthttp.StatusAccepted, envelope{Success: true, Payload: state})
+		c.write(fasthttp.StatusAccepted, success, state)
 		return nil
 	}
 	body, err := c.s.cfg.Objects.Open(file, 0, file.Size)

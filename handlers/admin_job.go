@@ -172,7 +172,7 @@ func (s *Server) adminJob(c *call, in at[jobID]) (out client.JobDetailAnswer, er
 	}
 	for _, it := range j.items() {
 		out.Job.Items = append(out.Job.Items, client.DetailItem{
-			Idx: it.Idx, Status: client.Status(it.Status), Attempt: it.Attempt(), Error: it.Error.String(), Errors: wordsOf(it.Errors),
+			Idx: it.Idx, Status: client.Status(it.Status), Attempt: it.Attempt(), Error: it.Error.String(), Errors: mapped(it.Errors, fsm.Text.String),
 			Input: cmp.Or(it.Input, j.InputKey(it.Idx)), Output: it.Output, Preview: it.Preview,
 		})
 	}

@@ -145,7 +145,7 @@ func (s *Server) adminDead(c *call, v *fsm.View, in deadPage) (out paged[client.
 			break
 		}
 		out.List.Dead = append(out.List.Dead, client.DeadItem{
-			JobID: d.Job, Idx: d.Idx, User: d.User, Preset: d.Preset, Reason: d.Reason.String(), Errors: wordsOf(d.Errors), At: stamp(d.At),
+			JobID: d.Job, Idx: d.Idx, User: d.User, Preset: d.Preset, Reason: d.Reason.String(), Errors: mapped(d.Errors, fsm.Text.String), At: stamp(d.At),
 		})
 	}
 	return out, nil

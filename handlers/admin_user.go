@@ -93,13 +93,7 @@ func userMatches(v *fsm.View, u fsm.User, search string) bool {
 // userID is a user's id in a path. What cannot be one is not found.
 type userID string
 
-func (id *userID) parse(text string) error {
-	if !saneName.MatchString(text) {
-		return noUser(text)
-	}
-	*id = userID(text)
-	return nil
-}
+func (id *userID) parse(text string) error { return parseName((*string)(id), text, noUser) }
 
 func noUser(id string) error { return fsm.Refuse(fsm.NotFound, "no user %.80q", id) }
 

@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/sha256"
 	"errors"
@@ -161,21 +162,10 @@ func misfit(e *json.SemanticError) string {
 	return "must be a number, not " + kindName(e.JSONKind)
 }
 
-func kindName(k jsontext.Kind) string {
-	switch k {
-	case '{':
-		return "an object"
-	case '[':
-		return "a list"
-	case '"':
-		return "a string"
-	case '0':
-		return "this number"
-	case 'n':
-		return "null"
-	}
-	return "true or false"
-}
+// kindNames are the kinds of JSON values in words.
+var kindNames = map[jsontext.Kind]string{'{': "an object", '[': "a list", '"': "a string", '0': "this number", 'n': "null"}
+
+func kindName(k jsontext.Kind) string { return cmp.Or(kindNames[k], "true or false") }
 
 // fieldName turns /concepts/Wall/value into concepts.Wall.value.
 func fieldName(p jsontext.Pointer) string {

@@ -43,3 +43,12 @@ func newRequestID() string {
 // saneName is what any id in a path or a body may look like; what does not is
 // not found, and never reaches a key.
 var saneName = saneOf(1, 64, upper+lower+digits+"_.-")
+
+// parseName takes a saneName, and refuses any other text as not found.
+func parseName(into *string, text string, notFound func(string) error) error {
+	if !saneName.MatchString(text) {
+		return notFound(text)
+	}
+	*into = text
+	return nil
+}

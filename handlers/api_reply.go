@@ -13,18 +13,13 @@ import (
 	"github.com/akfldk1028/stoker/fsm"
 )
 
-// envelope is what every JSON answer looks like.
-type envelope struct {
-	Success bool          `json:"success"`
-	Payload any           `json:"data"`
-	Error   *client.Error `json:"error"`
-	Meta    meta          `json:"meta"`
-}
+// envelope is the text around a JSON answer's data, or its error. It is written by hand, since the encoder would parse rendered data again.
+type envelope struct{ before, after string }
 
-type meta struct {
-	RequestID string `json:"request_id"`
-	Timestamp string `json:"timestamp"` // RFC 3339, UTC
-}
+var (
+	success = envelope{`{"success":true,"data":`, `,"error":null`}
+	failure = envelope{before: `{"success":false,"data":null,"error":`}
+)
 
 // sent is returned by a handler that has written its answer itself.
 type sent struct{}
@@ -46,7 +41,7 @@ func (c *call) reply(status int, answer any, err error) {
 		c.http.SetStatusCode(fasthttp.StatusNoContent)
 		c.http.Response.Header.SetContentType("")
 	default:
-		c.write(status, envelope{Success: true, Payload: answer})
+		c.write(status, success, answer)
 	}
 }
 
@@ -70,7 +65,8 @@ func (c *call) reject(status int, r *fsm.Refusal) {
 	if status == fasthttp.StatusUnauthorized {
 		c.http.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, "Bearer")
 	}
-	c.write(status, envelope{Error: errorOf(r)})
+	c.rendered = nil
+	c.write(status, failure, errorOf(r))
 }
 
 // errorOf is a refusal as clients see it.
@@ -87,15 +83,6 @@ func errorOf(r *fsm.Refusal) *client.Error {
 
 func sentenceOf(t fsm.Text) *client.Sentence { return (*client.Sentence)(t.Sentence()) }
 
-// wordsOf says each.
-func wordsOf(texts []fsm.Text) []string {
-	var words []string
-	for _, t := range texts {
-		words = append(words, t.String())
-	}
-	return words
-}
-
 // stamp sets the headers that every answer has.
 func (c *call) stamp() {
 	h := &c.http.Response.Header
@@ -108,35 +95,27 @@ func (c *call) stamp() {
 	}
 }
 
-func (c *call) write(status int, e envelope) {
-	c.http.Response.ResetBody()
-	if err := c.render(e); err != nil {
+func (c *call) write(status int, e envelope, content any) {
+	c.http.SetBodyString(e.before)
+	if c.rendered != nil {
+		c.http.Response.AppendBody(c.rendered)
+	} else if err := json.MarshalWrite(c.http, content, wire); err != nil {
 		c.s.log.Error("answer not rendered", keyRequest, c.id, keyRoute, c.path(), keyError, err)
-		status = fasthttp.StatusInternalServerError
-		c.http.SetBodyString(`{"success":false,"data":null,"error":{"code":"INTERNAL_ERROR","message":"the answer could not be rendered"},"meta":{"request_id":"","timestamp":""}}`)
+		e.finish(c.http, fasthttp.StatusInternalServerError, c.id)
+		c.http.SetBodyString(failure.before + `{"code":"INTERNAL_ERROR","message":"the answer could not be rendered"},"meta":{"request_id":"","timestamp":""}}`)
+		return
 	}
-	c.http.SetStatusCode(status)
-	c.http.SetContentType("application/json; charset=utf-8")
-	c.http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	e.finish(c.http, status, c.id)
 }
 
-// render writes the body. The envelope of a success is written by hand, since the encoder would parse rendered data again.
-func (c *call) render(e envelope) error {
-	if !e.Success {
-		e.Meta = meta{RequestID: c.id, Timestamp: stampOf(time.Now().UnixNano())}
-		return json.MarshalWrite(c.http, e, wire)
-	}
-	body := &c.http.Response
-	body.AppendBodyString(`{"success":true,"data":`)
-	if c.rendered != nil {
-		body.AppendBody(c.rendered)
-	} else if err := json.MarshalWrite(c.http, e.Payload, wire); err != nil {
-		return err
-	}
-	b := append(make([]byte, 0, 256), `,"error":null,"meta":{"request_id":"`...)
-	b = append(append(b, c.id...), `","timestamp":"`...) // saneID allows nothing that JSON escapes
-	body.AppendBody(append(time.Now().UTC().AppendFormat(b, stampLayout), `"}}`...))
-	return nil
+// finish ends the body, and sets the status and the headers of an answer in JSON.
+func (e envelope) finish(http *fasthttp.RequestCtx, status int, requestID string) {
+	b := append(append(make([]byte, 0, 256), e.after...), `,"meta":{"request_id":"`...)
+	b = append(append(b, requestID...), `","timestamp":"`...) // saneID allows nothing that JSON escapes
+	http.Response.AppendBody(append(time.Now().UTC().AppendFormat(b, stampLayout), `"}}`...))
+	http.SetStatusCode(status)
+	http.SetContentType("application/json; charset=utf-8")
+	http.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
 }
 
 // wire is how the types of package client are written: times with their milliseconds, as all answers have them, and positions that
@@ -170,11 +149,5 @@ func stampOrNone(ns int64) *time.Time {
 	if ns == 0 {
 		return nil
 	}
-	at := stamp(ns)
-	return &at
-}
-
-// stampOf renders a wall clock reading in nanoseconds.
-func stampOf(ns int64) string {
-	return time.Unix(0, ns).UTC().Format(stampLayout)
+	return new(stamp(ns))
 }

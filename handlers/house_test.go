@@ -214,7 +214,10 @@ type answer struct {
 	Data    map[string]any `json:"-"`
 	List    []any          `json:"-"`
 	Error   *errorV        `json:"error"`
-	Meta    meta           `json:"meta"`
+	Meta    struct {
+		RequestID string `json:"request_id"`
+		Timestamp string `json:"timestamp"`
+	} `json:"meta"`
 }
 
 // do sends a request and holds the answer against openapi.json.

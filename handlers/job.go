@@ -21,8 +21,8 @@ var jobRoutes = []route{
 			"expires_at": "2025-01-02T03:04:05.678Z"}`,
 		refuses: []fsm.Code{fsm.InsufficientCredits},
 	}),
-	on("GET", "/jobs", user, 200, (*Server).listJobs, &spec{
-		id: "listJobs", summary: "The caller's jobs, newest first", reads: true,
+	onView("GET", "/jobs", user, 200, (*Server).listJobs, &spec{
+		id: "listJobs", summary: "The caller's jobs, newest first",
 		about: "50 at most. With a status filter a page may be short, even empty, and still have a next one: go on while X-Next-" +
 			"Cursor is there.",
 	}),
@@ -80,13 +80,7 @@ var jobRoutes = []route{
 // jobID is a job's id in a path. What cannot be one is not found.
 type jobID string
 
-func (id *jobID) parse(text string) error {
-	if !saneName.MatchString(text) {
-		return noJob(text)
-	}
-	*id = jobID(text)
-	return nil
-}
+func (id *jobID) parse(text string) error { return parseName((*string)(id), text, noJob) }
 
 func noJob(id string) error { return fsm.Refuse(fsm.JobNotFound, "no job %.80q", id) }
 
@@ -194,14 +188,11 @@ func jobWith(l links, j jobAt, place *client.QueuePlace) (client.Job, error) {
 		}
 		out.DownloadURLs = append(out.DownloadURLs, d)
 	}
+	var err error
 	if j.Status == fsm.Created {
-		urls, err := l.uploads(j.Job)
-		if err != nil {
-			return out, err
-		}
-		out.PresignedURLs = urls
+		out.PresignedURLs, err = l.uploads(j.Job)
 	}
-	return out, nil
+	return out, err
 }
 
 // placeOf is where a job's waiting work stands; nil unless it has items that wait for a worker.
@@ -221,8 +212,7 @@ func etaOf(e fsm.Explanation) *int {
 	if e.ETA < 0 {
 		return nil
 	}
-	eta := seconds(e.ETA)
-	return &eta
+	return new(seconds(e.ETA))
 }
 
 // history lists every transition that a job and its items ever made.
@@ -264,18 +254,14 @@ type jobsOf struct {
 
 // listJobs lists the caller's jobs, newest first. The next page's cursor is in a
 // header, since the contract's answer is a bare list.
-func (s *Server) listJobs(c *call, in jobsOf) ([]client.JobSummary, error) {
-	v, err := c.view()
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) listJobs(c *call, v *fsm.View, in jobsOf) ([]client.JobSummary, error) {
 	out, last, skipped := []client.JobSummary{}, fsm.Mark{}, 0
 	for j := range accountJobs(v, c.account.ID, in.before()) {
 		if len(out) == in.most() || skipped == maxSkipped {
 			c.http.Response.Header.Set(headerCursor, cursorText(last))
 			break
 		}
-		last = fsm.Mark{Index: j.Index, Ordinal: j.Ordinal}
+		last = j.Mark()
 		if in.Status != "" && j.Status != fsm.Status(in.Status) {
 			skipped++
 			continue
@@ -310,8 +296,7 @@ func (c *call) ownJob(id jobID) (jobAt, error) {
 // hushed is fromArchive for users of the app: which segment it is is the operator's
 // business.
 func (c *call) hushed(err error) error {
-	var unreadable *archive.Unreadable
-	if errors.As(err, &unreadable) {
+	if unreadable, ok := errors.AsType[*archive.Unreadable](err); ok {
 		c.s.log.Warn("a record of the archive could not be read", keyRequest, c.id, keyError, unreadable)
 		return fsm.Refuse(fsm.Unavailable, "the record cannot be read at the moment; try again later")
 	}
@@ -343,8 +328,7 @@ func (c *call) find(id string, mine func(v *fsm.View, owner string) bool) (jobAt
 
 // fromArchive makes a refusal of a segment that cannot be read.
 func fromArchive(err error) error {
-	var unreadable *archive.Unreadable
-	if errors.As(err, &unreadable) {
+	if unreadable, ok := errors.AsType[*archive.Unreadable](err); ok {
 		return fsm.Refuse(fsm.Unavailable, "%s", unreadable)
 	}
 	return err

@@ -63,15 +63,13 @@ func (c *crowd) tooMany(now time.Time) bool {
 // turnedSpan is how often the log tells of those who were turned away: a line for each would cost more than their refusal.
 const turnedSpan = time.Second
 
-// away is a refusal's body before the request's id, between that and the time, and behind it. No id has anything to be escaped (saneID).
-var away = func() (parts [3][]byte) {
+// away is the beginning of their answer's body.
+var away = func() string {
 	text, err := json.Marshal(errorOf(crowded))
 	if err != nil {
 		panic(err) // at the program's start, and at every one
 	}
-	parts[0] = append(append([]byte(`{"success":false,"data":null,"error":`), text...), `,"meta":{"request_id":"`...)
-	parts[1], parts[2] = []byte(`","timestamp":"`), []byte(`"}}`)
-	return parts
+	return failure.before + string(text)
 }()
 
 // turnAway answers a request that is one too many as [call.refuse] would, before anything is done for it: who it is of is not looked at,
@@ -83,15 +81,8 @@ func (s *Server) turnAway(http *fasthttp.RequestCtx, line route) {
 	h := &http.Response.Header
 	h.Set(headerRequestID, id)
 	h.Set(fasthttp.HeaderRetryAfter, strconv.Itoa(retryAfter))
-	h.Set(fasthttp.HeaderCacheControl, "no-store")
-	http.SetContentType("application/json; charset=utf-8")
-	http.SetStatusCode(statusOf[crowded.Code])
-	at := stampOf(began.UnixNano())
-	http.Response.AppendBody(away[0])
-	http.Response.AppendBodyString(id)
-	http.Response.AppendBody(away[1])
-	http.Response.AppendBodyString(at)
-	http.Response.AppendBody(away[2])
+	http.Response.AppendBodyString(away)
+	failure.finish(http, statusOf[crowded.Code], id)
 
 	took := time.Since(began)
 	s.count.answered(line.method, line.path, http.Response.StatusCode(), took)

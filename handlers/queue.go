@@ -258,21 +258,16 @@ func workOf(c *call, g *fsm.Grant, lost []string) (any, error) {
 // work signs what a worker needs for one item. Its outputs are staged under the grant.
 func (l links) work(j fsm.Job, idx int, fence uint64) (client.GrantItem, error) {
 	it := client.GrantItem{Idx: idx, InputKey: j.InputKey(idx), OutputKey: j.OutputKey(idx), PreviewKey: j.PreviewKey(idx)}
-	for _, one := range []struct {
-		url    *string
-		method string
-		key    string
-		fence  uint64
-	}{
-		{&it.InputURL, "GET", it.InputKey, 0},
-		{&it.OutputURL, "PUT", it.OutputKey, fence},
-		{&it.PreviewURL, "PUT", it.PreviewKey, fence},
-	} {
-		url, err := l.sign(one.method, one.key, workLife, one.fence)
-		if err != nil {
-			return it, fmt.Errorf("item %d: %w", idx, err)
-		}
-		*one.url = url
+	var err error
+	it.InputURL, err = l.sign("GET", it.InputKey, workLife, 0)
+	if err == nil {
+		it.OutputURL, err = l.sign("PUT", it.OutputKey, workLife, fence)
+	}
+	if err == nil {
+		it.PreviewURL, err = l.sign("PUT", it.PreviewKey, workLife, fence)
+	}
+	if err != nil {
+		return it, fmt.Errorf("item %d: %w", idx, err)
 	}
 	return it, nil
 }

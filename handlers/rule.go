@@ -44,13 +44,7 @@ var ruleRoutes = []route{
 // ruleID is a rule's id in a path. What cannot be one is not found.
 type ruleID string
 
-func (id *ruleID) parse(text string) error {
-	if !saneName.MatchString(text) {
-		return noRule(text)
-	}
-	*id = ruleID(text)
-	return nil
-}
+func (id *ruleID) parse(text string) error { return parseName((*string)(id), text, noRule) }
 
 func noRule(id string) error { return fsm.Refuse(fsm.RuleNotFound, "no rule %.80q", id) }
 
