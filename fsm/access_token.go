@@ -136,10 +136,7 @@ type RevokeToken struct {
 	Name string `cbor:"1,keyasint"`
 }
 
-// TokenRevoked answers RevokeToken.
-type TokenRevoked struct{}
-
-func (c RevokeToken) apply(tx *Tx) (TokenRevoked, error) {
+func (c RevokeToken) apply(tx *Tx) (Ack, error) {
 	var gone []store.Key
 	remains := false // a token that can make others, for good
 	for k, t := range tokens.Scan(tx, "") {
@@ -150,16 +147,16 @@ func (c RevokeToken) apply(tx *Tx) (TokenRevoked, error) {
 		}
 	}
 	if len(gone) == 0 {
-		return TokenRevoked{}, Refuse(NotFound, "no token %.80q", c.Name)
+		return Ack{}, Refuse(NotFound, "no token %.80q", c.Name)
 	}
 	if t, _ := tokens.Get(tx, gone[0]); t.Allows(ScopeAdmin) && !remains {
-		return TokenRevoked{}, invalid("name", "it is the last one of scope admin that does not expire; make another one first")
+		return Ack{}, invalid("name", "it is the last one of scope admin that does not expire; make another one first")
 	}
 	for _, k := range gone {
 		t, _ := tokens.Get(tx, k)
 		endToken(tx, k, t)
 	}
-	return TokenRevoked{}, nil
+	return Ack{}, nil
 }
 
 func (c RevokeToken) deed() deed { return deed{Subject: c.Name} }
@@ -170,9 +167,6 @@ func endToken(tx *Tx, k store.Key, t Token) {
 	tokens.Delete(tx.Tx, k)
 	tx.changes.revoked(t.Holder())
 }
-
-// forgetToken is the end of an expired token's row.
-func forgetToken(tx *Tx, ref store.Key) { tokens.Delete(tx.Tx, ref) }
 
 // Token finds a token by the SHA-256 of its text, expired ones for a while.
 func (v *View) Token(sum [32]byte) (Token, bool) {

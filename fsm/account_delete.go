@@ -205,7 +205,7 @@ func PicturePrefixes(user string) []string {
 // PictureOwner returns the user under whose prefixes a key is, or "".
 func PictureOwner(key string) string {
 	part := strings.Split(key, "/")
-	if len(part) < 4 || part[0] != "inputs" && part[0] != "outputs" && part[0] != "previews" {
+	if len(part) < 4 || !isPictureKind(part[0]) {
 		return ""
 	}
 	return part[1]

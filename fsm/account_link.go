@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/akfldk1028/stoker/store"
@@ -27,7 +26,7 @@ func (s Settings) accountFlaws(f *flaws) {
 	f.span(s.DeleteAfter, 0, maxDeleteAfter, "accounts.delete_after")
 	f.atMost(len(s.SignIn), maxProviders, "sign_in")
 	seen := map[string]bool{}
-	for _, name := range slices.Sorted(maps.Keys(s.SignIn)) {
+	for _, name := range sorted(s.SignIn) {
 		p, at := s.SignIn[name], "sign_in."+name
 		f.text(name, 1, 64, at)
 		f.text(p.Issuer, 1, 255, at+".issuer")
@@ -57,9 +56,7 @@ var (
 	// links are kept by issuer and not by the provider's name: a name can be given to another issuer, whose subjects are other people.
 	links = store.NewTable[Link]("links") // (issuer, subject)
 
-	linksByUser = store.NewIndex(links, "links_by_user", func(_ store.Key, l Link) []store.Key {
-		return []store.Key{store.Str(l.User)}
-	})
+	linksByUser = indexBy(links, "links_by_user", func(l Link) store.Key { return store.Str(l.User) })
 
 	// usersByEmail has the imported users who have yet to sign in with their provider.
 	usersByEmail = store.NewIndex(users, "users_by_email", func(_ store.Key, u User) []store.Key {
@@ -84,10 +81,7 @@ func emailKey(provider, email string) store.Key {
 func (i Identity) key() store.Key { return store.Str(i.Issuer).Str(i.Subject) }
 
 func (i Identity) check() *Refusal {
-	if i.Provider == "" || i.Issuer == "" || i.Subject == "" {
-		return invalid("subject", "must not be empty")
-	}
-	return tooLong("subject", i.Provider, i.Issuer, i.Subject, i.Email)
+	return cmp.Or(required("subject", i.Provider, i.Issuer, i.Subject), tooLong("subject", i.Provider, i.Issuer, i.Subject, i.Email))
 }
 
 // holder returns the id of the user that the identity is linked to, else that of a user who was imported with its address, else "".
@@ -217,20 +211,15 @@ func (c UnlinkUser) apply(tx *Tx) (User, error) {
 		return u, r
 	}
 	all := linksOf(tx, u.ID)
-	var doomed []store.Key
-	for _, l := range all {
-		if l.Provider == c.Provider {
-			doomed = append(doomed, l.key())
-		}
-	}
+	doomed := slices.DeleteFunc(slices.Clone(all), func(l Link) bool { return l.Provider != c.Provider })
 	switch asker, _ := users.Get(tx, store.Str(c.User)); {
 	case len(doomed) == 0:
 		return u, Refuse(NotFound, "%s is not linked to %.80q", u.ID, c.Provider)
 	case c.Own && len(doomed) == len(all) && asker.DeviceHash == "":
 		return u, Refuse(AccountConflict, "this is the only way to sign in to the account; link another provider first")
 	}
-	for _, k := range doomed {
-		links.Delete(tx.Tx, k)
+	for _, l := range doomed {
+		links.Delete(tx.Tx, l.key())
 	}
 	return u, nil
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/akfldk1028/stoker/store"
 )
@@ -47,12 +48,8 @@ var (
 	segments = store.NewTable[ArchiveSegment]("segments") // by number
 	archived = store.NewTable[archivedJob]("archived")    // by job
 
-	archivedByUser = store.NewIndex(archived, "user", func(_ store.Key, a archivedJob) []store.Key {
-		return []store.Key{store.Str(a.User)}
-	})
-	segmentsByKey = store.NewIndex(segments, "segments_by_key", func(_ store.Key, s ArchiveSegment) []store.Key {
-		return []store.Key{store.Str(s.Key)}
-	})
+	archivedByUser = indexBy(archived, "user", func(a archivedJob) store.Key { return store.Str(a.User) })
+	segmentsByKey  = indexBy(segments, "segments_by_key", func(s ArchiveSegment) store.Key { return store.Str(s.Key) })
 )
 
 // maxArchived bounds what one entry moves: each job costs as many deletions as it
@@ -119,9 +116,7 @@ func (c ArchiveJobs) apply(tx *Tx) (JobsArchived, error) {
 			a.Kept = append(a.Kept, KeptJob{one.Job, why})
 			continue
 		}
-		if s.Number == 0 {
-			s.Number, s.At = nextSegment(tx), tx.wall()
-		}
+		s.open(tx)
 		j, _ := jobs.Get(tx, store.Str(one.Job))
 		dropJob(tx, j.ID)
 		archived.Put(tx.Tx, store.Str(j.ID), archivedJob{Segment: s.Number, User: j.User, Imported: j.Imported != 0})
@@ -221,9 +216,7 @@ func (c CompactSegment) apply(tx *Tx) (s ArchiveSegment, err error) {
 	if _, r := file.recorded(tx, append(c.Dropped, c.Old)); r != nil {
 		return s, r
 	}
-	for _, old := range segmentsByKey.Scan(tx, store.Str(c.Old)) {
-		s = old
-	}
+	s, _ = firstRow(segmentsByKey.Scan(tx, store.Str(c.Old)))
 	stale := s.Number == 0 || s.Stretches > 0 || s.Jobs-len(c.Dropped) < s.Archived || isSegment(tx, ArchiveBucket, c.New)
 	for _, id := range c.Dropped {
 		a, _ := archived.Get(tx, store.Str(id))
@@ -238,9 +231,12 @@ func (c CompactSegment) apply(tx *Tx) (s ArchiveSegment, err error) {
 	return s, nil
 }
 
-func nextSegment(tx *Tx) uint64 {
-	last, _ := firstRow(segments.Backward(tx, "", ""))
-	return last.Number + 1
+// open gives the segment its number, when the first record moves into it.
+func (s *ArchiveSegment) open(tx *Tx) {
+	if s.Number == 0 {
+		last, _ := firstRow(segments.Backward(tx, "", ""))
+		s.Number, s.At = last.Number+1, tx.wall()
+	}
 }
 
 // isSegment says whether a key of the archive's bucket is a segment's: then its
@@ -273,13 +269,7 @@ func (v *View) Archived(job string) (s ArchiveSegment, user string, ok bool) {
 // LooseSegments gives objects in the archive's bucket into which nothing has moved:
 // a leader that wrote one and was lost left it behind.
 func (v *View) LooseSegments() []Object {
-	var out []Object
-	for _, o := range objects.Scan(v, store.Str(ArchiveBucket)) {
-		if !isSegment(v, o.Bucket, o.Key) {
-			out = append(out, o)
-		}
-	}
-	return out
+	return slices.DeleteFunc(values(objects.Scan(v, store.Str(ArchiveBucket))), func(o Object) bool { return isSegment(v, o.Bucket, o.Key) })
 }
 
 // Bonds tells what keeps jobs in the state. It is of one view.
@@ -317,13 +307,9 @@ func (b *Bonds) Of(j Job) Bond {
 }
 
 func (v *View) hasObjects(j Job) bool {
-	bucket := store.Str(v.current().Bucket)
-	for _, kind := range []string{"inputs", "outputs", "previews"} {
-		if !nothing(objects.Scan(v, bucket.StrPrefix(fmt.Sprintf("%s/%s/%s/", kind, j.User, j.ID)))) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(PicturePrefixes(j.User), func(prefix string) bool {
+		return !nothing(objects.Raw(v, store.Str(v.Bucket()).StrPrefix(prefix+j.ID+"/")))
+	})
 }
 
 // JobsSince gives all jobs in the order they were created in, from behind a mark on

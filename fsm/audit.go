@@ -27,7 +27,7 @@ type Audited struct {
 var audits = store.NewTable[Audited]("audit") // (index, ordinal)
 
 // auditsByWho orders the log by the token's name.
-var auditsByWho = store.NewIndex(audits, "audit_by_who", func(_ store.Key, a Audited) []store.Key { return []store.Key{nameKey(a.Who)} })
+var auditsByWho = indexBy(audits, "audit_by_who", func(a Audited) store.Key { return nameKey(a.Who) })
 
 const (
 	auditLife  = int64(400 * 24 * time.Hour) // a year and a month: what is asked for once a year is still there
@@ -68,20 +68,14 @@ func (tx *Tx) audit(p *Proposal, name string, refused *Refusal) {
 	if nothing(audits.Scan(tx, "")) {
 		setTimer(tx, row.Until, auditOld, "")
 	}
-	audits.Add(tx.Tx, auditKey(index, ordinal), row)
+	audits.Add(tx.Tx, Mark{index, ordinal}.key(""), row)
 	tx.tell(ordinal, note{Kind: noteDeed})
 }
 
 // nothing says whether there are no rows, without counting them.
 func nothing[V any](rows iter.Seq2[store.Key, V]) bool {
-	for range rows {
-		return false
-	}
-	return true
-}
-
-func auditKey(index uint64, ordinal uint32) store.Key {
-	return store.Uint(index).Uint(uint64(ordinal))
+	_, found := firstRow(rows)
+	return !found
 }
 
 // forgetAudits takes away the oldest rows, and comes back for the next.
@@ -109,10 +103,7 @@ type Note struct {
 type Noted struct{}
 
 func (c Note) apply(*Tx) (Noted, error) {
-	if c.Action == "" {
-		return Noted{}, invalid("action", "must not be empty")
-	}
-	return Noted{}, tooLong("action", c.Action, c.Subject, c.Detail).err()
+	return Noted{}, cmp.Or(required("action", c.Action), tooLong("action", c.Action, c.Subject, c.Detail)).err()
 }
 
 func (c Note) deed() deed {

@@ -634,7 +634,7 @@ func (a *auditor) guarded(seen map[timerKind]map[store.Key]int) {
 			a.expect(r.Until, auditOld, "")
 			mortal = []store.Key{""}
 		}
-		if k != auditKey(r.Index, r.Ordinal) || r.Until < last {
+		if k != (Mark{r.Index, r.Ordinal}).key("") || r.Until < last {
 			a.failf("audit row %+v at key %q behind one that goes at %d", r, k, last)
 		}
 		last = r.Until

@@ -74,12 +74,9 @@ type ForgetBackup struct {
 	Ordinal uint32 `cbor:"2,keyasint"`
 }
 
-// BackupForgotten answers ForgetBackup.
-type BackupForgotten struct{}
-
-func (c ForgetBackup) apply(tx *Tx) (BackupForgotten, error) {
+func (c ForgetBackup) apply(tx *Tx) (Ack, error) {
 	backups.Delete(tx.Tx, backupKey(Backup{Index: c.Index, Ordinal: c.Ordinal}))
-	return BackupForgotten{}, nil
+	return Ack{}, nil
 }
 
 // Backups lists what the schedule made and tried, newest first.
@@ -193,12 +190,7 @@ func (c Restored) apply(tx *Tx) (Epoch, error) {
 // it is not their fault, and nothing that they did since the backup counts.
 func endLeases(tx *Tx) {
 	for _, l := range leasesLive.Scan(tx, "") {
-		j, _ := jobs.Get(tx, store.Str(l.Job))
-		for _, idx := range l.Held {
-			it, _ := items.Get(tx, itemKey(l.Job, idx))
-			setBack(tx, &j, &it, failure{cause: Drain, worker: l.Worker})
-		}
-		endSilent(tx, &j, l.Fence)
+		revokeLease(tx, l, failure{cause: Drain, worker: l.Worker})
 	}
 }
 

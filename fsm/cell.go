@@ -136,6 +136,16 @@ func movedTo(r store.Reader, user string) *Refusal {
 	return refusal
 }
 
+// mover returns the user that a step of a move names, and its last move. cell is the other one, if the step names it.
+func (tx *Tx) mover(user, cell string) (u User, m CellMove, r *Refusal) {
+	u, ok := users.Get(tx, store.Str(user))
+	if !ok {
+		r = Refuse(NotFound, "no user %q", user)
+	}
+	m, _ = cellMoves.Get(tx, store.Str(user))
+	return u, m, cmp.Or(tooLong("user", user, cell), r)
+}
+
 // CellMove is the last move of a user between this cell and another, false if there was none.
 func (v *View) CellMove(user string) (CellMove, bool) { return cellMoves.Get(v, store.Str(user)) }
 
@@ -153,14 +163,10 @@ type LeaveUser struct {
 }
 
 func (c LeaveUser) apply(tx *Tx) (CellMove, error) {
-	if r := cmp.Or(tx.begun(), tooLong("user", c.User, c.To)); r != nil {
-		return CellMove{}, r
+	u, m, r := tx.mover(c.User, c.To)
+	if r := cmp.Or(tx.begun(), r); r != nil {
+		return m, r
 	}
-	u, ok := users.Get(tx, store.Str(c.User))
-	if !ok {
-		return CellMove{}, Refuse(NotFound, "no user %q", c.User)
-	}
-	m, _ := cellMoves.Get(tx, store.Str(u.ID))
 	if c.Back {
 		return c.back(tx, u, m)
 	}
@@ -220,14 +226,10 @@ type LeftUser struct {
 }
 
 func (c LeftUser) apply(tx *Tx) (CellMove, error) {
-	if r := tooLong("user", c.User); r != nil {
-		return CellMove{}, r
-	}
-	u, ok := users.Get(tx, store.Str(c.User))
-	m, _ := cellMoves.Get(tx, store.Str(c.User))
+	u, m, r := tx.mover(c.User, "")
 	switch {
-	case !ok:
-		return m, Refuse(NotFound, "no user %q", c.User)
+	case r != nil:
+		return m, r
 	case !m.Out || !m.is(c.Epoch, c.Index) || m.State == MoveUndone:
 		return m, Refuse(MoveConflict, "there is no such move of %s: it was taken back, or another one has begun", u.ID)
 	case m.State == MoveLeft:
@@ -489,14 +491,10 @@ type SettleUser struct {
 }
 
 func (c SettleUser) apply(tx *Tx) (CellMove, error) {
-	if r := tooLong("user", c.User, c.From); r != nil {
-		return CellMove{}, r
-	}
-	u, ok := users.Get(tx, store.Str(c.User))
-	m, _ := cellMoves.Get(tx, store.Str(c.User))
+	u, m, r := tx.mover(c.User, c.From)
 	switch {
-	case !ok:
-		return m, Refuse(NotFound, "no user %q", c.User)
+	case r != nil:
+		return m, r
 	case m.Out || m.Cell != c.From || !m.is(c.Epoch, c.Index):
 		return m, Refuse(MoveConflict, "there is no such move of %s here: another one has begun", u.ID)
 	case m.State == MoveSettled && !c.Back, m.State == MoveUndone && c.Back:
@@ -564,13 +562,11 @@ func (v *View) Departing(user string, w Waypoint, read ReadStretch) (part Arrive
 		}
 		w.Begun = true
 	case !w.Jobs:
-		if err := w.entries(v, &part, read); err != nil {
-			return part, w, false, err
-		}
+		err = w.entries(v, &part, read)
 	default:
 		last = w.jobs(v, &part)
 	}
-	return part, w, last, nil
+	return part, w, last, err
 }
 
 // entries reads on in the ledger, from its Behind-th row where no other was read before.

@@ -19,6 +19,9 @@ type Command[A any] interface {
 	apply(tx *Tx) (A, error)
 }
 
+// Ack answers a command that has nothing to say but that it was done.
+type Ack struct{}
+
 // row is one line of the register: how a kind is decoded, applied and answered.
 type row struct {
 	name  string // as the audit log and refusals say it, on every node: another one is another answer

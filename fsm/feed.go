@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -216,12 +217,7 @@ func (v *View) Kept(epoch uint64, m Mark) bool {
 	if v.meta.FeedFrom.Follows(m) || epoch > v.Epoch() {
 		return false
 	}
-	for _, e := range v.Epochs() {
-		if e.Epoch > epoch && m.Index > e.From {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(v.Epochs(), func(e Epoch) bool { return e.Epoch > epoch && m.Index > e.From })
 }
 
 // FeedAt is the position before the first change at or after a time, in ns of
@@ -282,12 +278,9 @@ func changeOf(r store.Reader, row feedRow, n note, at Mark) Change {
 	case noteDeed:
 		c.readDeed(r)
 	case noteDead:
-		idx := int(n.Num)
-		c.Event, c.Item = EventItemDead, &idx
+		it, _ := items.Get(r, itemKey(n.Of, int(n.Num)))
+		c.Event, c.Item, c.Detail = EventItemDead, new(int(n.Num)), it.Error
 		c.ofJob(r, n.Of)
-		if it, ok := items.Get(r, itemKey(n.Of, idx)); ok {
-			c.Detail = it.Error
-		}
 	case noteGrant, noteLost, noteRelease:
 		c.Event = onLease + map[noteKind]string{noteGrant: "granted", noteLost: "lost", noteRelease: "released"}[n.Kind]
 		c.Lease, c.Count, c.Detail = n.Num, n.Count, n.Text
@@ -295,10 +288,7 @@ func changeOf(r store.Reader, row feedRow, n note, at Mark) Change {
 	case noteSession:
 		c.Event, c.Worker = onWorker+"session", n.Of
 	case noteState:
-		c.Event, c.Worker, c.Detail = onWorker+string(n.Text), n.Of, n.Why
-		if n.Text == Text(WorkerActive) {
-			c.Event = onWorker + "active"
-		}
+		c.Event, c.Worker, c.Detail = onWorker+cmp.Or(string(n.Text), "active"), n.Of, n.Why
 	case noteUser:
 		c.Event, c.User = onUser+"created", n.Of
 	case noteAccount:
@@ -325,15 +315,13 @@ func changeOf(r store.Reader, row feedRow, n note, at Mark) Change {
 const gone = "its record is not kept any more"
 
 func (c *Change) ofJob(r store.Reader, job string) {
-	c.Job = job
-	if j, ok := jobs.Get(r, store.Str(job)); ok {
-		c.User = j.User
-	}
+	j, _ := jobs.Get(r, store.Str(job))
+	c.Job, c.User = job, j.User
 }
 
 func (c *Change) readStep(r store.Reader, job string) {
 	c.ofJob(r, job)
-	e, ok := history.Get(r, store.Str(job).Uint(c.Index).Uint(uint64(c.Ordinal)))
+	e, ok := history.Get(r, c.key(store.Str(job)))
 	if !ok {
 		c.Event, c.Detail = onJob+"forgotten", gone
 		return
@@ -347,7 +335,7 @@ func (c *Change) readStep(r store.Reader, job string) {
 
 func (c *Change) readBooking(r store.Reader, user string) {
 	c.User = user
-	e, ok := ledger.Get(r, store.Str(user).Uint(c.Index).Uint(uint64(c.Ordinal)))
+	e, ok := ledger.Get(r, c.key(store.Str(user)))
 	if !ok {
 		c.Event, c.Detail = onCredits+"forgotten", gone
 		return
@@ -361,7 +349,7 @@ func (c *Change) readBooking(r store.Reader, user string) {
 }
 
 func (c *Change) readDeed(r store.Reader) {
-	a, ok := audits.Get(r, auditKey(c.Index, c.Ordinal))
+	a, ok := audits.Get(r, c.key(""))
 	if !ok {
 		c.Event, c.Detail = onOperator+"forgotten", gone
 		return

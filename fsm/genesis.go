@@ -27,10 +27,8 @@ func (c Genesis) apply(tx *Tx) (Begun, error) {
 	if c.ClusterID == "" || len(c.JWTKeys) == 0 || len(c.FirstSettings.Plans) == 0 {
 		return Begun{}, invalid("genesis", "needs a cluster id, a JWT key and plans")
 	}
-	if c.Level > 1 {
-		if err := tx.rise(c.Level); err != nil {
-			return Begun{}, err
-		}
+	if err := tx.rise(c.Level); err != nil {
+		return Begun{}, err
 	}
 	tx.m.Epoch, tx.m.ClusterID = 1, c.ClusterID
 	putSecret(tx, UseCA, Secret{ID: "ca", Sealed: c.SealedCA})

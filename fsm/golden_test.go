@@ -33,20 +33,26 @@ func shapes() map[string]reflect.Type {
 		all["envelope "+t.Name()] = t
 	}
 	for _, t := range []reflect.Type{
-		reflect.TypeFor[Begun](), reflect.TypeFor[OriginRegistered](), reflect.TypeFor[Expired](), reflect.TypeFor[NodeSet](),
+		reflect.TypeFor[Begun](), reflect.TypeFor[Expired](), reflect.TypeFor[NodeSet](),
 		reflect.TypeFor[SignedIn](), reflect.TypeFor[User](), reflect.TypeFor[Rule](), reflect.TypeFor[RuleDeleted](),
 		reflect.TypeFor[Job](), reflect.TypeFor[LeasedWork](), reflect.TypeFor[Reported](), reflect.TypeFor[Released](),
-		reflect.TypeFor[LeasesExpired](), reflect.TypeFor[CalledBack](), reflect.TypeFor[Object](), reflect.TypeFor[ObjectDeleted](), reflect.TypeFor[HolderSet](),
-		reflect.TypeFor[Token](), reflect.TypeFor[TokenRevoked](), reflect.TypeFor[SecretPut](), reflect.TypeFor[SecretDeleted](),
-		reflect.TypeFor[Rekeyed](), reflect.TypeFor[Noted](), reflect.TypeFor[JWTRolled](),
+		reflect.TypeFor[LeasesExpired](), reflect.TypeFor[CalledBack](), reflect.TypeFor[Object](), reflect.TypeFor[HolderSet](),
+		reflect.TypeFor[Token](), reflect.TypeFor[SecretPut](),
+		reflect.TypeFor[Noted](), reflect.TypeFor[JWTRolled](),
 		reflect.TypeFor[SessionOpened](), reflect.TypeFor[Worker](), reflect.TypeFor[QueuePaused](), reflect.TypeFor[Purged](), reflect.TypeFor[DeadDropped](),
-		reflect.TypeFor[Backup](), reflect.TypeFor[Epoch](), reflect.TypeFor[BackupForgotten](),
+		reflect.TypeFor[Backup](), reflect.TypeFor[Epoch](),
 		reflect.TypeFor[Deployed](), reflect.TypeFor[Upgraded](), reflect.TypeFor[Alarm](),
-		reflect.TypeFor[Upload](), reflect.TypeFor[Part](), reflect.TypeFor[UploadAborted](),
-		reflect.TypeFor[Member](), reflect.TypeFor[JoinToken](), reflect.TypeFor[JoinTokenRevoked](), reflect.TypeFor[MemberGone](), reflect.TypeFor[Autopilot](),
+		reflect.TypeFor[Upload](), reflect.TypeFor[Part](),
+		reflect.TypeFor[Member](), reflect.TypeFor[JoinToken](), reflect.TypeFor[Autopilot](),
 		reflect.TypeFor[Hook](), reflect.TypeFor[Delivery](), reflect.TypeFor[Imported](), reflect.TypeFor[CellMove](), reflect.TypeFor[JobsArchived](), reflect.TypeFor[LedgerFolded](),
 	} {
 		all["answer "+t.Name()] = t
+	}
+	// The golden file knows Ack by these names.
+	for _, name := range []string{
+		"OriginRegistered", "ObjectDeleted", "TokenRevoked", "SecretDeleted", "Rekeyed", "BackupForgotten", "UploadAborted", "JoinTokenRevoked", "MemberGone",
+	} {
+		all["answer "+name] = reflect.TypeFor[Ack]()
 	}
 	return all
 }

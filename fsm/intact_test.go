@@ -260,7 +260,7 @@ func argumentsOf(v *View) map[string][]any {
 		"MayPut": {Object{Fence: 1}}, "MayPutPart": {upload, Part{}}, "MayReplace": {&Condition{Absent: true}, o.Bucket, o.Key},
 
 		"Plan": {"free"}, "Preset": {"interior"}, "SettingsOf": {uint64(1)}, "MayDeploy": {Settings{}, uint64(0)},
-		"Hook": {"shop"}, "HookAhead": {hook}, "Deliveries": {"shop", DeliveryState(""), Mark{}}, "Delivery": {"shop", Mark{Index: 1, Ordinal: 1}},
+		"Hook": {"shop"}, "HookAhead": {hook}, "Deliveries": {"shop", DeliveryState(""), Mark{}},
 		"Account": {"alias"}, "Caller": {"alias"}, "Aliases": {"u1"}, "SameAccount": {"alias", "u1"}, "Links": {"u1"}, "KnowsIdentity": {ann}, "JobIDs": {"u1"},
 		"PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
 		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},

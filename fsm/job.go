@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math/bits"
 	"slices"
 	"strconv"
@@ -78,14 +77,10 @@ var (
 	jobs = store.NewTable[Job]("jobs")
 
 	// jobsByUser orders a user's jobs by creation.
-	jobsByUser = store.NewIndex(jobs, "jobs_by_user", func(_ store.Key, j Job) []store.Key {
-		return []store.Key{store.Str(j.User).Uint(j.Index).Uint(uint64(j.Ordinal))}
-	})
+	jobsByUser = indexBy(jobs, "jobs_by_user", func(j Job) store.Key { return store.Str(j.User).Uint(j.Index).Uint(uint64(j.Ordinal)) })
 
 	// jobsByTime orders all jobs by creation.
-	jobsByTime = store.NewIndex(jobs, "jobs_by_time", func(_ store.Key, j Job) []store.Key {
-		return []store.Key{store.Uint(j.Index).Uint(uint64(j.Ordinal))}
-	})
+	jobsByTime = indexBy(jobs, "jobs_by_time", func(j Job) store.Key { return store.Uint(j.Index).Uint(uint64(j.Ordinal)) })
 )
 
 // InputKey is where the picture of item idx is uploaded to.
@@ -110,9 +105,7 @@ func (j Job) mayBecome(to Status) *Refusal {
 	if slices.Contains(next[j.Status], to) {
 		return nil
 	}
-	r := Refuse(JobInvalidTransition, "the job is %s; it cannot become %s", j.Status, to)
-	r.Status = j.Status
-	return r
+	return Refuse(JobInvalidTransition, "the job is %s; it cannot become %s", j.Status, to).withStatus(j.Status)
 }
 
 // follow keeps the trace that the command came in, for whoever works on the job.
@@ -139,6 +132,12 @@ func step(tx *Tx, j *Job, to Status, budget int64, detail Text) {
 	from := j.Status
 	j.Status, j.UpdatedAt = to, tx.wall()
 	record(tx, j.ID, nil, from, to, detail)
+}
+
+// confirm takes a job to uploaded, and writes its row.
+func confirm(tx *Tx, j *Job, detail Text) {
+	step(tx, j, Uploaded, j.Budgets.Execute, detail)
+	jobs.Put(tx.Tx, store.Str(j.ID), *j)
 }
 
 // owned gives the user's own job; somebody else's is not found.
@@ -179,6 +178,13 @@ func end(tx *Tx, j *Job, to Status, detail Text) {
 	keepOf(tx, *j)
 }
 
+// abort ends a job and its open items alike, and writes the job's row.
+func abort(tx *Tx, j *Job, to Status, itemDetail, detail Text) {
+	closeItems(tx, j, to, itemDetail)
+	end(tx, j, to, detail)
+	jobs.Put(tx.Tx, store.Str(j.ID), *j)
+}
+
 // jobRanOut ends a job whose state has lasted longer than its budget.
 func jobRanOut(tx *Tx, ref store.Key) {
 	j, ok := jobs.Get(tx, ref)
@@ -188,23 +194,16 @@ func jobRanOut(tx *Tx, ref store.Key) {
 	tx.by, j.Deadline = "system", 0 // the timer's row is gone already
 	switch j.Status {
 	case Created:
-		closeItems(tx, &j, Canceled, "")
-		end(tx, &j, Canceled, tx.text("the pictures were not uploaded in time"))
+		abort(tx, &j, Canceled, "", tx.text("the pictures were not uploaded in time"))
 	case Uploaded:
-		closeItems(tx, &j, Canceled, "")
-		end(tx, &j, Canceled, tx.text("the job was not executed in time"))
+		abort(tx, &j, Canceled, "", tx.text("the job was not executed in time"))
 	case Queued:
-		closeItems(tx, &j, Failed, tx.text("no worker took the item in time"))
-		end(tx, &j, Failed, tx.text("no worker took the job in time"))
+		abort(tx, &j, Failed, tx.text("no worker took the item in time"), tx.text("no worker took the job in time"))
 	case Running:
-		closeItems(tx, &j, Failed, tx.text("the job ran out of its time"))
-		to := Failed
-		if j.Done > 0 {
-			to = Done
-		}
-		end(tx, &j, to, tx.text("the job ran out of its time"))
+		why := tx.text("the job ran out of its time")
+		closeItems(tx, &j, Failed, why)
+		settle(tx, &j, why)
 	}
-	jobs.Put(tx.Tx, ref, j)
 }
 
 // Place is where a non-final item of an executed job is.
@@ -245,22 +244,11 @@ type Item struct {
 func (it Item) Attempt() int {
 	n := 1
 	for cause, tries := range it.Tries {
-		if !policies[cause.known()].free {
+		if !policies[cause].free {
 			n += tries
 		}
 	}
 	return n
-}
-
-// tried counts one more attempt of a cause and says how many there were.
-func (it *Item) tried(c Cause) int {
-	tries := maps.Clone(it.Tries)
-	if tries == nil {
-		tries = map[Cause]int{}
-	}
-	tries[c]++
-	it.Tries = tries
-	return tries[c]
 }
 
 func (it Item) final() bool { return it.Status.Ended() }
@@ -271,14 +259,12 @@ func itemKey(job string, idx int) store.Key { return store.Str(job).Uint(uint64(
 
 // blame notes an error with its worker; the last five are kept.
 func (it *Item) blame(tx *Tx, worker string, what Text) {
-	it.Errors = append(slices.Clone(it.Errors), tx.text("%s: %s", worker, what))
-	if n := len(it.Errors); n > 5 {
-		it.Errors = it.Errors[n-5:]
-	}
+	it.Errors = append(it.Errors, tx.text("%s: %s", worker, what))
+	it.Errors = it.Errors[max(0, len(it.Errors)-5):]
 }
 
 // finish makes an item final: off queue and lease, counted, in the history. The
-// caller ends the job when it was the last (see settle) and writes the job's row.
+// caller ends the job when it was the last and writes its row (see settle).
 func finish(tx *Tx, j *Job, it *Item, to Status, detail Text) {
 	takeOff(tx, *j, it)
 	from := it.Status
@@ -296,16 +282,16 @@ func finish(tx *Tx, j *Job, it *Item, to Status, detail Text) {
 	items.Put(tx.Tx, itemKey(j.ID, it.Idx), *it)
 }
 
-// settle ends the job if its last item has become final.
-func settle(tx *Tx, j *Job) {
-	if j.Final < j.Total || j.Status.Ended() {
-		return
+// settle ends the job if its last item has become final, and writes the job's row.
+func settle(tx *Tx, j *Job, detail Text) {
+	switch {
+	case j.Final < j.Total || j.Status.Ended():
+	case j.Done > 0:
+		end(tx, j, Done, detail)
+	default:
+		end(tx, j, Failed, detail)
 	}
-	to := Failed
-	if j.Done > 0 {
-		to = Done
-	}
-	end(tx, j, to, "")
+	jobs.Put(tx.Tx, store.Str(j.ID), *j)
 }
 
 // closeItems makes every item that is not final so. Of a large job most wait, one
@@ -346,14 +332,8 @@ type CreateJob struct {
 }
 
 func (c CreateJob) apply(tx *Tx) (Job, error) {
-	if r := tx.begun(); r != nil {
-		return Job{}, r
-	}
 	u, r := tx.member(c.User)
-	if r != nil {
-		return Job{}, r
-	}
-	if r := tooLong("job_id", c.ID); r != nil {
+	if r := cmp.Or(tx.begun(), r, tooLong("job_id", c.ID)); r != nil {
 		return Job{}, r
 	}
 	s := tx.current()
@@ -412,10 +392,7 @@ type ExecuteJob struct {
 
 func (c ExecuteJob) apply(tx *Tx) (Job, error) {
 	j, r := tx.owned(c.User, c.Job)
-	if r != nil {
-		return j, r
-	}
-	if r := j.mayBecome(Queued); r != nil {
+	if r := cmp.Or(r, j.mayBecome(Queued)); r != nil {
 		return j, r
 	}
 	terms, r := Execution{Concepts: c.Concepts, Protect: c.Protect, Rule: c.Rule, Template: c.Template}.mayQueue(tx, j)
@@ -429,15 +406,11 @@ func (c ExecuteJob) apply(tx *Tx) (Job, error) {
 
 // queueJob takes an uploaded job to queued, with every item in the ready queue.
 // The job's row is written.
-func queueJob(tx *Tx, j *Job, preset Preset) {
+func queueJob(tx *Tx, j *Job) {
 	j.Turn = tx.m.Index
-	budget := j.Budgets.Queue
-	if preset.Queue > 0 {
-		budget = preset.Queue
-	}
-	step(tx, j, Queued, budget, "")
-	class := shareOf(tx, j.User).Class
 	terms, _ := settingsCache.Get(tx, store.Uint(j.Settings))
+	step(tx, j, Queued, cmp.Or(max(terms.Presets[j.Preset].Queue, 0), j.Budgets.Queue), "")
+	class := shareOf(tx, j.User).Class
 	queued := map[string]int{}
 	for i := range j.Total {
 		it, _ := items.Get(tx, itemKey(j.ID, i))
@@ -449,15 +422,6 @@ func queueJob(tx *Tx, j *Job, preset Preset) {
 	countAll(tx, *j, queued) // once for all of them: one by one it comes to the same
 	tx.changes.Ready = true
 	jobs.Put(tx.Tx, store.Str(j.ID), *j)
-}
-
-func (p Preset) has(template string) bool {
-	for _, t := range p.Templates {
-		if t.ID == template {
-			return true
-		}
-	}
-	return false
 }
 
 // CancelJob ends a job at once: queued items leave the queue, running ones are
@@ -483,9 +447,7 @@ func (c CancelJob) apply(tx *Tx) (Job, error) {
 	if r := j.mayBecome(Canceled); r != nil {
 		return j, r
 	}
-	closeItems(tx, &j, Canceled, "")
-	end(tx, &j, Canceled, "")
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	abort(tx, &j, Canceled, "", "")
 	return j, nil
 }
 
@@ -539,7 +501,7 @@ func (e Execution) terms(tx *Tx, j Job) (Execution, *Refusal) {
 	if r := preset.check(e.Concepts, e.Protect); r != nil {
 		return e, r
 	}
-	if e.Template != "" && !preset.has(e.Template) {
+	if e.Template != "" && !slices.ContainsFunc(preset.Templates, func(t Template) bool { return t.ID == e.Template }) {
 		return e, invalid("output_template", "preset %s has no template %q", preset.ID, e.Template)
 	}
 	e.Protect = preset.protectOr(e.Protect)
@@ -549,18 +511,14 @@ func (e Execution) terms(tx *Tx, j Job) (Execution, *Refusal) {
 // mayQueue gives the terms under which a job may be queued now.
 func (e Execution) mayQueue(tx *Tx, j Job) (Execution, *Refusal) {
 	terms, r := e.terms(tx, j)
-	if r == nil && waiting(tx)+j.Total > tx.current().QueueDepth {
-		r = Refuse(QueueFull, "the queue is full; try again later")
-		r.RetryAfter = 30
-	}
-	return terms, r
+	return terms, cmp.Or(r, tx.queueFull(j.Total))
 }
 
 // queue takes an uploaded job to the queue under terms that were checked.
 func (e Execution) queue(tx *Tx, j *Job) {
 	j.Concepts, j.Protect, j.Rule, j.Template = e.Concepts, e.Protect, e.Rule, e.Template
 	j.follow(tx)
-	queueJob(tx, j, presetOf(tx, *j))
+	queueJob(tx, j)
 }
 
 // arrived takes a job on by itself, if that was asked for and the object was the
@@ -585,17 +543,12 @@ func arrived(tx *Tx, o Object) {
 	tx.by = uploader
 	defer func() { tx.by = asked }()
 	if j.Auto == nil {
-		step(tx, &j, Uploaded, j.Budgets.Execute, "")
-		jobs.Put(tx.Tx, store.Str(j.ID), j)
+		confirm(tx, &j, "")
 		return
 	}
 	terms, r := j.Auto.mayQueue(tx, j)
-	if stop := tx.sound(); stop != nil {
-		r = stop
-	}
-	if r != nil {
-		step(tx, &j, Uploaded, j.Budgets.Execute, tx.text("not executed: %s: %s", r.Code, r.Message))
-		jobs.Put(tx.Tx, store.Str(j.ID), j)
+	if r = cmp.Or(tx.sound(), r); r != nil {
+		confirm(tx, &j, tx.text("not executed: %s: %s", r.Code, r.Message))
 		return
 	}
 	step(tx, &j, Uploaded, j.Budgets.Execute, "")

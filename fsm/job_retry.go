@@ -36,8 +36,6 @@ func bury(tx *Tx, j *Job, it *Item, why Text) {
 	tx.say(note{Kind: noteDead, Of: j.ID, Who: tx.through, Num: uint64(it.Idx)})
 }
 
-func forgetDead(tx *Tx, ref store.Key) { dead.Delete(tx.Tx, ref) }
-
 // forget takes a letter off the list before its time.
 func (d DeadLetter) forget(tx *Tx) {
 	dead.Delete(tx.Tx, itemKey(d.Job, d.Idx))
@@ -70,9 +68,7 @@ func (c KickDead) apply(tx *Tx) (Job, error) {
 	case len(idxs) == 0:
 		return Job{}, Refuse(NotFound, "job %s has no such dead item", c.Job)
 	case !old.Status.Ended():
-		r := Refuse(JobInvalidTransition, "job %s is %s; its dead items can be kicked when it has ended", old.ID, old.Status)
-		r.Status = old.Status
-		return Job{}, r
+		return Job{}, Refuse(JobInvalidTransition, "job %s is %s; its dead items can be kicked when it has ended", old.ID, old.Status).withStatus(old.Status)
 	}
 	return again(tx, old, idxs, c.NewJob)
 }
@@ -125,9 +121,7 @@ func (c RetryJob) apply(tx *Tx) (Job, error) {
 		return Job{}, Refuse(JobNotFound, "no job %q", c.Job)
 	}
 	if !old.Status.Ended() {
-		r := Refuse(JobInvalidTransition, "job %s is %s; what it leaves undone can be tried again when it has ended", old.ID, old.Status)
-		r.Status = old.Status
-		return Job{}, r
+		return Job{}, Refuse(JobInvalidTransition, "job %s is %s; what it leaves undone can be tried again when it has ended", old.ID, old.Status).withStatus(old.Status)
 	}
 	var idxs []int
 	for _, it := range items.Scan(tx, store.Str(old.ID)) {
@@ -145,8 +139,8 @@ func (c RetryJob) apply(tx *Tx) (Job, error) {
 // dead letters, if there are any, are answered by it.
 func again(tx *Tx, old Job, idxs []int, newJob string) (Job, error) {
 	bucket := tx.current().Bucket
-	if waiting(tx)+len(idxs) > tx.current().QueueDepth {
-		return Job{}, Refuse(QueueFull, "the queue is full; try again later").retryIn(30)
+	if r := tx.queueFull(len(idxs)); r != nil {
+		return Job{}, r
 	}
 	for _, idx := range idxs {
 		if !objects.Has(tx, objectKey(bucket, old.InputKey(idx))) {
@@ -170,6 +164,6 @@ func again(tx *Tx, old Job, idxs []int, newJob string) (Job, error) {
 	j.RetryOf = old.ID
 	j.Concepts, j.Protect, j.Rule, j.Template = old.Concepts, old.Protect, old.Rule, old.Template
 	step(tx, &j, Uploaded, j.Budgets.Execute, tx.text("retry of %s", old.ID))
-	queueJob(tx, &j, presetOf(tx, j))
+	queueJob(tx, &j)
 	return j, nil
 }

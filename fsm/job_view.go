@@ -10,11 +10,7 @@ import (
 // AllJobs gives the jobs of everybody, newest first, from before a mark (zero: the
 // newest).
 func (v *View) AllJobs(before Mark) iter.Seq[Job] {
-	from := store.Key("")
-	if before != (Mark{}) {
-		from = jobsByTime.Pos(before.key(""), "")
-	}
-	return only(jobsByTime.Backward(v, "", from))
+	return only(jobsByTime.Backward(v, "", jobsByTime.Pos(before.key(""), "")))
 }
 
 // JobRows returns a job's row and its items' as they are stored. While those are the same, so is what was made of them.
@@ -149,8 +145,8 @@ func (q ListQuery) from() store.Key {
 // and whether the page is full with it.
 func list[V any](r store.Reader, t *store.Table[V], q ListQuery, name func(V) (string, bool)) (page Listing[V]) {
 	within, from := store.Str(q.Bucket).StrPrefix(q.Prefix), q.from()
-	for full := q.Max <= 0; ; {
-		again := false
+	for full, again := q.Max <= 0, true; again; {
+		again = false
 		for _, row := range t.ScanAfter(r, within, from) {
 			if full {
 				page.More = q.Max > 0
@@ -170,10 +166,8 @@ func list[V any](r store.Reader, t *store.Table[V], q ListQuery, name func(V) (s
 				break
 			}
 		}
-		if !again {
-			return page
-		}
 	}
+	return page
 }
 
 // common is the prefix that a key is told as, if it is.

@@ -86,9 +86,7 @@ func (c FoldLedger) apply(tx *Tx) (LedgerFolded, error) {
 			a.Kept = append(a.Kept, KeptLedger{one.User, why})
 			continue
 		}
-		if s.Number == 0 {
-			s.Number, s.At = nextSegment(tx), tx.wall()
-		}
+		s.open(tx)
 		f.Segment = s.Number
 		f.fold(tx)
 		s.Folded, s.Bookings = s.Folded+1, s.Bookings+f.Rows
@@ -146,15 +144,21 @@ func (c Stretch) judge(tx *Tx) (f BroughtForward, why Bond) {
 
 // fold takes the stretch's bookings out of the state.
 func (f BroughtForward) fold(tx *Tx) {
-	left := f.Rows
-	for k := range ledger.Raw(tx, store.Str(f.User)) {
-		if left == 0 {
-			break
-		}
+	for k := range oldestBookings(tx, f.User, f.Rows) {
 		ledger.Delete(tx.Tx, k)
-		left--
 	}
 	broughtForward.Put(tx.Tx, f.Mark().key(store.Str(f.User)), f)
+}
+
+// oldestBookings yields the rows of a user's first bookings in the state, at most so many.
+func oldestBookings(r store.Reader, user string, most int) iter.Seq2[store.Key, []byte] {
+	return func(yield func(store.Key, []byte) bool) {
+		n := 0
+		ledger.Raw(r, store.Str(user))(func(k store.Key, raw []byte) bool {
+			n++
+			return n <= most && yield(k, raw)
+		})
+	}
 }
 
 // held says whether the booking names a job that is in the state: then it stays beside it.
@@ -339,12 +343,8 @@ type StretchRecord struct {
 // ledgerRecord gives the record of the user's oldest bookings in the state, so many
 // of them, or all where there are fewer.
 func ledgerRecord(r store.Reader, user string, rows int) (b []byte) {
-	for k, raw := range ledger.Raw(r, store.Str(user)) {
-		if rows == 0 {
-			break
-		}
+	for k, raw := range oldestBookings(r, user, rows) {
 		b = appendRow(b, ledger.Name(), k, raw)
-		rows--
 	}
 	return b
 }
@@ -353,11 +353,7 @@ func ledgerRecord(r store.Reader, user string, rows int) (b []byte) {
 // records of at most so many bookings and bytes each, in order. One booking is a
 // record however large it is.
 func (v *View) LedgerRecords(user string, rows, most, size int) (out []StretchRecord) {
-	for k, raw := range ledger.Raw(v, store.Str(user)) {
-		if rows == 0 {
-			break
-		}
-		rows--
+	for k, raw := range oldestBookings(v, user, rows) {
 		row := appendRow(nil, ledger.Name(), k, raw)
 		e, _ := ledger.Get(v, k)
 		if n := len(out); n == 0 || out[n-1].Rows == most || len(out[n-1].Raw)+len(row) > size {

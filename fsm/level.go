@@ -40,8 +40,11 @@ func LevelOf(p Proposal) uint64 {
 
 // TooEarly refuses a proposal that the cluster's level does not allow yet.
 func TooEarly(p Proposal, level uint64) *Refusal {
-	return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it",
-		CommandName(p.Kind), LevelOf(p), level)
+	return needsLevel(CommandName(p.Kind), LevelOf(p), level)
+}
+
+func needsLevel(what string, needed, level uint64) *Refusal {
+	return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", what, needed, level)
 }
 
 // Upgrade raises the cluster's feature level. Whoever proposes it has made sure
@@ -62,19 +65,17 @@ func (c Upgrade) apply(tx *Tx) (Upgraded, error) {
 	if r := tx.begun(); r != nil {
 		return Upgraded{}, r
 	}
-	if c.To > tx.level() {
-		if err := tx.rise(c.To); err != nil {
-			return Upgraded{}, err
-		}
-	}
-	return Upgraded{Level: tx.level()}, nil
+	err := tx.rise(c.To)
+	return Upgraded{Level: tx.level()}, err
 }
 
-// rise puts the cluster at a level. The error stops the node.
+// rise puts the cluster at a level, if that is a higher one. The error stops the node.
 func (tx *Tx) rise(level uint64) error {
 	if level > Level {
 		return fmt.Errorf("level %d, understood are %d: %w", level, Level, errTooNew)
 	}
-	tx.m.Level = level
+	if level > tx.level() {
+		tx.m.Level = level
+	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -38,7 +39,6 @@ type Machine struct {
 	stuck error // why nothing is applied any more
 
 	at    atomic.Pointer[Footprint]
-	index atomic.Uint64
 	clock atomic.Int64
 	wall  atomic.Int64
 	level atomic.Uint64
@@ -86,14 +86,13 @@ func (m *Machine) load() error {
 
 func (m *Machine) publish() {
 	m.at.Store(&Footprint{m.meta.Index, m.meta.Hash})
-	m.index.Store(m.meta.Index)
 	m.clock.Store(m.meta.Clock)
 	m.wall.Store(m.meta.Wall)
 	m.level.Store(m.meta.level())
 }
 
 // Index is the last entry applied; Clock is the machine's clock there.
-func (m *Machine) Index() uint64 { return m.index.Load() }
+func (m *Machine) Index() uint64 { return m.at.Load().Index }
 
 // Clock is the machine's clock in nanoseconds.
 func (m *Machine) Clock() int64 { return m.clock.Load() }
@@ -214,19 +213,17 @@ func (tx *Tx) entry(e Entry) ([]Outcome, error) {
 
 // proposal applies one proposal once: what was answered before is answered again.
 func (tx *Tx) proposal(p *Proposal) (Outcome, error) {
-	if p.Origin != "" {
-		if o, answered := tx.recall(p); answered {
-			return o, nil
-		}
+	if p.Origin == "" {
+		return tx.command(p)
+	}
+	if o, answered := tx.recall(p); answered {
+		return o, nil
 	}
 	o, err := tx.command(p)
-	if err != nil {
-		return o, err
+	if err == nil {
+		answers.Put(tx.Tx, store.Str(p.Origin).Uint(p.Seq), o) // until the origin's floor passes it
 	}
-	if p.Origin != "" {
-		tx.remember(p, o)
-	}
-	return o, nil
+	return o, err
 }
 
 // command applies the command itself, under its Idempotency-Key if it has one.
@@ -236,11 +233,7 @@ func (tx *Tx) command(p *Proposal) (Outcome, error) {
 		return Outcome{}, fmt.Errorf("kind %d: %w", p.Kind, errUnknownKind)
 	}
 	if r.level > tx.level() {
-		refusal := tx.begun()
-		if refusal == nil {
-			refusal = TooEarly(*p, tx.level())
-		}
-		return tx.refused(refusal), nil
+		return tx.refused(cmp.Or(tx.begun(), TooEarly(*p, tx.level()))), nil
 	}
 	if p.Idem != nil {
 		if r := tooLong("Idempotency-Key", p.Idem.Key, p.Idem.Scope); r != nil {
@@ -250,7 +243,7 @@ func (tx *Tx) command(p *Proposal) (Outcome, error) {
 			return o, nil
 		}
 	}
-	tx.by, tx.origin, tx.request, tx.trace, tx.deed, tx.through = p.By, p.Origin, p.RequestID, p.Trace, deed{}, ""
+	tx.by, tx.request, tx.trace, tx.deed, tx.through = p.By, p.RequestID, p.Trace, deed{}, ""
 	o := Outcome{Index: tx.m.Index}
 	body, err := tx.perform(r, p.Body)
 	switch refusal := (*Refusal)(nil); {
@@ -302,7 +295,6 @@ type Tx struct {
 	term     uint64 // the Raft term of the entry
 	by       string // who asked
 	deed     deed   // what the audit log would say of the command
-	origin   string
 	request  string // id of the request it came with
 	trace    string // its traceparent
 	seed     uint64 // the entry's chance, see jitter
@@ -331,10 +323,7 @@ func (tx *Tx) position() (index uint64, ordinal uint32) {
 // current gives the settings in force. They are the cache's: nobody changes what they lead to.
 func (tx *Tx) current() *Settings {
 	if tx.settings == nil {
-		s, ok := settingsCache.Get(tx, store.Uint(tx.m.SettingsVersion))
-		if !ok {
-			s = Settings{}
-		}
+		s, _ := settingsCache.Get(tx, store.Uint(tx.m.SettingsVersion))
 		tx.settings = &s
 	}
 	return tx.settings
@@ -361,7 +350,7 @@ type Changes struct {
 	Moves     []Move        // steps of jobs, in order
 	Tally     Tally         // what there was of everything, for counters
 
-	seen map[string]bool
+	seen map[string]int
 }
 
 // Move is one step in the life of a job, with who asked for it and in which request.
@@ -394,11 +383,7 @@ type LeaseChange struct {
 }
 
 func (c *Changes) job(id string) {
-	if c.seen == nil {
-		c.seen = map[string]bool{}
-	}
-	if !c.seen[id] {
-		c.seen[id] = true
+	if tally(&c.seen, id, 1); c.seen[id] == 1 {
 		c.Jobs = append(c.Jobs, id)
 	}
 }

@@ -98,30 +98,27 @@ type RemoveMember struct {
 	ID string `cbor:"1,keyasint"`
 }
 
-// MemberGone answers RemoveMember.
-type MemberGone struct{}
-
 func (c RemoveMember) deed() deed { return deed{Subject: c.ID} }
 
-func (c RemoveMember) apply(tx *Tx) (MemberGone, error) {
+func (c RemoveMember) apply(tx *Tx) (Ack, error) {
 	if r := memberID(c.ID); r != nil {
-		return MemberGone{}, r
+		return Ack{}, r
 	}
 	key := store.Str(c.ID)
 	if graves.Has(tx, key) {
-		return MemberGone{}, nil
+		return Ack{}, nil
 	}
 	others := members.Len(tx, "")
 	if members.Has(tx, key) {
 		others--
 	}
 	if others == 0 {
-		return MemberGone{}, Refuse(QuorumAtRisk, "%s is the last member: without it there is no cluster", c.ID)
+		return Ack{}, Refuse(QuorumAtRisk, "%s is the last member: without it there is no cluster", c.ID)
 	}
 	members.Delete(tx.Tx, key)
 	graves.Put(tx.Tx, key, tombstone{By: tx.by, At: tx.wall()})
 	tx.changes.Members = true
-	return MemberGone{}, nil
+	return Ack{}, nil
 }
 
 // DrainNode says whether a member is to be left alone, before maintenance.
@@ -183,10 +180,7 @@ func (tx *Tx) alive(id string) *Refusal {
 }
 
 func memberID(id string) *Refusal {
-	if id == "" {
-		return invalid("id", "must not be empty")
-	}
-	return tooLong("id", id)
+	return cmp.Or(required("id", id), tooLong("id", id))
 }
 
 // forgetJoinTokens forgets who was to come: the tokens name the old epoch's nodes.
@@ -284,11 +278,8 @@ type UseJoinToken struct {
 }
 
 func (c UseJoinToken) apply(tx *Tx) (Member, error) {
-	if r := tooLong("token", c.Token); r != nil {
-		return Member{}, r
-	}
 	t, known := joinTokens.Get(tx, store.Str(c.Token))
-	if r := cmp.Or(t.opens(known, c.Hash, c.Member.ID), tx.admit(c.Member)); r != nil {
+	if r := cmp.Or(tooLong("token", c.Token), t.opens(known, c.Hash, c.Member.ID), tx.admit(c.Member)); r != nil {
 		return Member{}, r
 	}
 	if t.UsedBy != "" {
@@ -322,11 +313,8 @@ func (t JoinToken) opens(known bool, hash []byte, id string) *Refusal {
 // MayJoin says why a token does not let a node in, nil if it does, as far as can
 // be known before it is used.
 func (v *View) MayJoin(token string, hash []byte, node string) error {
-	if r := tooLong("token", token, node); r != nil {
-		return r
-	}
 	t, known := joinTokens.Get(v, store.Str(token))
-	return t.opens(known, hash, node).err()
+	return cmp.Or(tooLong("token", token, node), t.opens(known, hash, node)).err()
 }
 
 // vacant refuses an id that is taken, or was.
@@ -342,26 +330,20 @@ type RevokeJoinToken struct {
 	ID string `cbor:"1,keyasint"`
 }
 
-// JoinTokenRevoked answers RevokeJoinToken.
-type JoinTokenRevoked struct{}
-
 func (c RevokeJoinToken) deed() deed { return deed{Subject: c.ID} }
 
-func (c RevokeJoinToken) apply(tx *Tx) (JoinTokenRevoked, error) {
+func (c RevokeJoinToken) apply(tx *Tx) (Ack, error) {
 	if r := tooLong("id", c.ID); r != nil {
-		return JoinTokenRevoked{}, r
+		return Ack{}, r
 	}
 	t, known := joinTokens.Get(tx, store.Str(c.ID))
 	if !known {
-		return JoinTokenRevoked{}, Refuse(NotFound, "no join token %q: it has expired or was revoked", c.ID)
+		return Ack{}, Refuse(NotFound, "no join token %q: it has expired or was revoked", c.ID)
 	}
 	clearTimer(tx, t.Due, joinTokenOld, store.Str(c.ID))
 	joinTokens.Delete(tx.Tx, store.Str(c.ID))
-	return JoinTokenRevoked{}, nil
+	return Ack{}, nil
 }
-
-// forgetJoinToken is what its timer does.
-func forgetJoinToken(tx *Tx, ref store.Key) { joinTokens.Delete(tx.Tx, ref) }
 
 // Autopilot is what the leader may do about members by itself.
 type Autopilot struct {

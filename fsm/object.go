@@ -65,11 +65,8 @@ func (c PutObject) apply(tx *Tx) (Object, error) {
 	if o.Bucket == "" || o.Key == "" || o.Upload == "" || len(o.Nodes) == 0 {
 		return o, invalid("object", "needs bucket, key, upload and nodes")
 	}
-	if r := tooLong("key", o.Bucket, o.Key, o.Kind, o.Flaw); r != nil {
-		return o, r
-	}
 	o.Fence = grantOf(tx, tx.level(), o)
-	if r := tx.mayStore(o, c.KeyName); r != nil {
+	if r := cmp.Or(tooLong("key", o.Bucket, o.Key, o.Kind, o.Flaw), tx.mayStore(o, c.KeyName)); r != nil {
 		return o, r
 	}
 	if c.If != nil && tx.level() < 3 {
@@ -178,14 +175,12 @@ func mayPut(r store.Reader, s Settings, level uint64, o Object) *Refusal {
 	return nil
 }
 
+func isPictureKind(s string) bool { return s == "inputs" || s == "outputs" || s == "previews" }
+
 // parseKey reads inputs/{user}/{job}/{idx}.jpg, outputs/… and previews/….
 func parseKey(key string) (kind, job string, idx int, ok bool) {
 	parts := strings.Split(key, "/")
-	if len(parts) != 4 {
-		return "", "", 0, false
-	}
-	kind = parts[0]
-	if kind != "inputs" && kind != "outputs" && kind != "previews" {
+	if kind = parts[0]; len(parts) != 4 || !isPictureKind(kind) {
 		return "", "", 0, false
 	}
 	n := strings.IndexAny(parts[3], "._")
@@ -235,12 +230,9 @@ type DeleteObject struct {
 	Key    string `cbor:"2,keyasint"`
 }
 
-// ObjectDeleted answers DeleteObject.
-type ObjectDeleted struct{}
-
-func (c DeleteObject) apply(tx *Tx) (ObjectDeleted, error) {
+func (c DeleteObject) apply(tx *Tx) (Ack, error) {
 	if r := tooLong("key", c.Bucket, c.Key); r != nil {
-		return ObjectDeleted{}, r
+		return Ack{}, r
 	}
 	return DeleteObjects{Bucket: c.Bucket, Keys: []string{c.Key}}.apply(tx)
 }
@@ -428,22 +420,22 @@ type DeleteObjects struct {
 	Keys   []string `cbor:"2,keyasint"`
 }
 
-func (c DeleteObjects) apply(tx *Tx) (ObjectDeleted, error) {
+func (c DeleteObjects) apply(tx *Tx) (Ack, error) {
 	if len(c.Keys) > MaxDelete {
-		return ObjectDeleted{}, invalid("keys", "%d at once, at most %d", len(c.Keys), MaxDelete)
+		return Ack{}, invalid("keys", "%d at once, at most %d", len(c.Keys), MaxDelete)
 	}
 	if r := tooLong("keys", append(c.Keys, c.Bucket)...); r != nil {
-		return ObjectDeleted{}, r
+		return Ack{}, r
 	}
 	for _, key := range c.Keys {
 		if isSegment(tx, c.Bucket, key) {
-			return ObjectDeleted{}, Refuse(Forbidden, "segment %s is part of the archive", key)
+			return Ack{}, Refuse(Forbidden, "segment %s is part of the archive", key)
 		}
 	}
 	for _, key := range c.Keys {
 		objects.Delete(tx.Tx, objectKey(c.Bucket, key))
 	}
-	return ObjectDeleted{}, nil
+	return Ack{}, nil
 }
 
 // DeleteMatching forgets those of up to MaxDelete objects that are what whoever deletes them takes them for, in one entry.

@@ -59,11 +59,7 @@ func publishNamed(tx *Tx, res ItemResult) {
 		if key == "" || objects.Has(tx, k) {
 			continue
 		}
-		var last Object
-		for _, o := range staged.Scan(tx, k) {
-			last = o
-		}
-		if last.Upload != "" {
+		if last, ok := firstRow(staged.Backward(tx, k, "")); ok {
 			last.unstage(tx)
 		}
 	}

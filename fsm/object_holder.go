@@ -1,45 +1,10 @@
 package fsm
 
 import (
-	"cmp"
-	"iter"
 	"slices"
 
 	"github.com/akfldk1028/stoker/store"
 )
-
-// File is a blob that a record refers to: the key and the upload name it.
-type File struct {
-	Bucket, Key, Upload string
-	Size                int64
-	SHA256              []byte
-}
-
-// Files are the blobs of a record, several of what came in parts; a record that
-// is a copy shares the files of the key that its bytes were uploaded under.
-// Whatever refers to a file says so here: what is not said is collected.
-func (o Object) Files() []File {
-	key := cmp.Or(o.File, o.Key)
-	var files []File
-	for _, p := range o.Pieces() {
-		files = append(files, File{Bucket: o.Bucket, Key: key, Upload: p.Upload, Size: p.Size, SHA256: p.SHA256})
-	}
-	return files
-}
-
-// Files are all that any record of the view refers to, one that is shared more
-// than once.
-func (v *View) Files() iter.Seq[File] {
-	return func(yield func(File) bool) {
-		for o := range v.Objects() {
-			for _, f := range o.Files() {
-				if !yield(f) {
-					return
-				}
-			}
-		}
-	}
-}
 
 // ObjectRef names one record, and the very upload that it was written by.
 type ObjectRef struct {
@@ -94,38 +59,32 @@ func (c SetHolder) apply(tx *Tx) (HolderSet, error) {
 	// from here on nothing may refuse
 	var a HolderSet
 	for _, ref := range c.Held {
-		a.Changed += ref.alter(tx, func(nodes []string) []string {
-			if slices.Contains(nodes, c.Node) {
-				return nodes
-			}
-			return append(slices.Clone(nodes), c.Node)
-		})
+		a.Changed += ref.alter(tx, c.Node, true)
 	}
 	for _, ref := range c.Lost {
-		a.Changed += ref.alter(tx, func(nodes []string) []string {
-			return slices.DeleteFunc(slices.Clone(nodes), func(id string) bool { return id == c.Node })
-		})
+		a.Changed += ref.alter(tx, c.Node, false)
 	}
 	return a, nil
 }
 
 // alter changes who holds the record's files; it gives how many rows were written.
 // What was staged may be published by now.
-func (ref ObjectRef) alter(tx *Tx, holders func([]string) []string) (written int) {
+func (ref ObjectRef) alter(tx *Tx, node string, holds bool) (written int) {
 	k := objectKey(ref.Bucket, ref.Key)
 	for _, row := range []struct {
 		table *store.Table[Object]
 		key   store.Key
 	}{{objects, k}, {staged, k.Uint(ref.Fence)}} {
 		o, ok := row.table.Get(tx, row.key)
-		if !ok || o.Upload != ref.Upload {
+		if !ok || o.Upload != ref.Upload || o.Holds(node) == holds {
 			continue
 		}
-		if nodes := holders(o.Nodes); !slices.Equal(nodes, o.Nodes) {
-			o.Nodes = nodes
-			row.table.Put(tx.Tx, row.key, o)
-			written++
+		o.Nodes = slices.DeleteFunc(o.Nodes, func(id string) bool { return id == node })
+		if holds {
+			o.Nodes = append(o.Nodes, node)
 		}
+		row.table.Put(tx.Tx, row.key, o)
+		written++
 	}
 	return written
 }

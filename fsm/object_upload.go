@@ -76,9 +76,7 @@ func (u Upload) piece(s Segment) Object { return u.object().piece(s) }
 
 // touch gives the upload another uploadLife.
 func (u *Upload) touch(tx *Tx) {
-	if u.Due != 0 {
-		clearTimer(tx, u.Due, uploadOld, u.key())
-	}
+	clearTimer(tx, u.Due, uploadOld, u.key())
 	u.Due = tx.now() + uploadLife
 	setTimer(tx, u.Due, uploadOld, u.key())
 	uploads.Put(tx.Tx, u.key(), *u)
@@ -123,12 +121,9 @@ func (c CreateUpload) apply(tx *Tx) (Upload, error) {
 	if u.Bucket == "" || u.Key == "" || u.ID == "" {
 		return u, invalid("upload", "needs bucket, key and id")
 	}
-	if r := tooLong("key", u.Bucket, u.Key, u.ID); r != nil {
-		return u, r
-	}
 	u.Fence = grantOf(tx, tx.level(), u.object())
 	o := u.object()
-	if r := cmp.Or(o.described(), tx.mayStore(o, c.KeyName)); r != nil {
+	if r := cmp.Or(tooLong("key", u.Bucket, u.Key, u.ID), o.described(), tx.mayStore(o, c.KeyName)); r != nil {
 		return u, r
 	}
 	if uploads.Has(tx, u.key()) || !nothing(uploadParts.Scan(tx, store.Str(u.ID))) {
@@ -190,16 +185,13 @@ type AbortUpload struct {
 	ID     string `cbor:"3,keyasint"`
 }
 
-// UploadAborted answers AbortUpload.
-type UploadAborted struct{}
-
-func (c AbortUpload) apply(tx *Tx) (UploadAborted, error) {
+func (c AbortUpload) apply(tx *Tx) (Ack, error) {
 	u, r := uploadAt(tx, c.Bucket, c.Key, c.ID)
 	if r != nil {
-		return UploadAborted{}, r
+		return Ack{}, r
 	}
 	u.forget(tx)
-	return UploadAborted{}, nil
+	return Ack{}, nil
 }
 
 // Upload finds an upload that is under way.
@@ -335,8 +327,7 @@ func (c ConfirmUpload) apply(tx *Tx) (Job, error) {
 	if r := incomplete(j, func(i int) (bool, Text) { return inputOf(tx, &terms, j, i) }); r != nil {
 		return j, r
 	}
-	step(tx, &j, Uploaded, j.Budgets.Execute, "")
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	confirm(tx, &j, "")
 	return j, nil
 }
 
@@ -403,10 +394,7 @@ type Found struct {
 
 func (c ConfirmOutside) apply(tx *Tx) (Job, error) {
 	j, r := tx.owned(c.User, c.Job)
-	if r != nil {
-		return j, r
-	}
-	if r := j.mayBecome(Uploaded); r != nil {
+	if r := cmp.Or(r, j.mayBecome(Uploaded)); r != nil {
 		return j, r
 	}
 	s, _ := settingsCache.Get(tx, store.Uint(j.Settings))
@@ -426,8 +414,7 @@ func (c ConfirmOutside) apply(tx *Tx) (Job, error) {
 			items.Put(tx.Tx, itemKey(j.ID, f.Idx), it)
 		}
 	}
-	step(tx, &j, Uploaded, j.Budgets.Execute, "")
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	confirm(tx, &j, "")
 	return j, nil
 }
 

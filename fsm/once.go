@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/akfldk1028/stoker/store"
@@ -28,15 +29,9 @@ type RegisterOrigin struct {
 	Node   string `cbor:"2,keyasint"`
 }
 
-// OriginRegistered answers RegisterOrigin.
-type OriginRegistered struct{}
-
-func (c RegisterOrigin) apply(tx *Tx) (OriginRegistered, error) {
-	if c.Origin == "" {
-		return OriginRegistered{}, invalid("origin", "must not be empty")
-	}
-	if r := tooLong("origin", c.Origin); r != nil {
-		return OriginRegistered{}, r
+func (c RegisterOrigin) apply(tx *Tx) (Ack, error) {
+	if r := cmp.Or(required("origin", c.Origin), tooLong("origin", c.Origin)); r != nil {
+		return Ack{}, r
 	}
 	o, known := origins.Get(tx, store.Str(c.Origin))
 	if !known {
@@ -45,7 +40,7 @@ func (c RegisterOrigin) apply(tx *Tx) (OriginRegistered, error) {
 	}
 	o.LastSeen = tx.now()
 	origins.Put(tx.Tx, store.Str(c.Origin), o)
-	return OriginRegistered{}, nil
+	return Ack{}, nil
 }
 
 // recall answers a proposal that was answered before, or that must not be
@@ -70,11 +65,6 @@ func (tx *Tx) recall(p *Proposal) (Outcome, bool) {
 	return answers.Get(tx, key.Uint(p.Seq))
 }
 
-// remember keeps the answer until the origin's floor passes it.
-func (tx *Tx) remember(p *Proposal, o Outcome) {
-	answers.Put(tx.Tx, store.Str(p.Origin).Uint(p.Seq), o)
-}
-
 // forgetOrigin is the timer's end of a silent origin; one that spoke since is
 // looked at again later.
 func forgetOrigin(tx *Tx, ref store.Key) {
@@ -86,9 +76,7 @@ func forgetOrigin(tx *Tx, ref store.Key) {
 		setTimer(tx, due, originSilent, ref)
 		return
 	}
-	for k := range answers.Scan(tx, ref) {
-		answers.Delete(tx.Tx, k)
-	}
+	deleteAll(tx, answers, ref)
 	origins.Delete(tx.Tx, ref)
 }
 
@@ -138,5 +126,3 @@ func (tx *Tx) keep(p *Proposal, o Outcome) {
 
 // Remembers says whether something was answered under an Idempotency-Key within the last day.
 func (v *View) Remembers(i Idem) bool { return idems.Has(v, i.row()) }
-
-func forgetIdem(tx *Tx, ref store.Key) { idems.Delete(tx.Tx, ref) }

@@ -3,8 +3,6 @@ package fsm
 import (
 	"cmp"
 	"iter"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +51,7 @@ func (p *Payments) flaws(f *flaws, plans map[string]Plan) {
 	}
 	f.atMost(len(p.Products), maxProducts, "payments.products")
 	f.unless(p.ReturnTo == "" || saneURL(p.ReturnTo), "payments.stripe.return_to", "must be an address as in https://shop.example.org/stoker, at most %d characters, without a name and password in it", maxHookURL)
-	for _, id := range slices.Sorted(maps.Keys(p.Products)) {
+	for _, id := range sorted(p.Products) {
 		one, at := p.Products[id], "payments.products."+id
 		f.unless(len(id) <= 200 && id != "" && printable(id), at, "a product's id is 1 to 200 visible ASCII characters")
 		f.number(one.Credits, 0, maxGrant, at+".credits")
@@ -107,13 +105,9 @@ type UnreadEvent struct {
 var (
 	payments = store.NewTable[Payment]("payments") // (provider, id)
 
-	paymentsByUser = store.NewIndex(payments, "payments_by_user", func(_ store.Key, p Payment) []store.Key {
-		return []store.Key{store.Str(p.User).Uint(uint64(p.At))}
-	})
-	paymentsByTime = store.NewIndex(payments, "payments_by_time", func(_ store.Key, p Payment) []store.Key {
-		return []store.Key{store.Uint(uint64(p.At))}
-	})
-	paymentsOpen = store.NewIndex(payments, "payments_open", func(_ store.Key, p Payment) []store.Key {
+	paymentsByUser = indexBy(payments, "payments_by_user", func(p Payment) store.Key { return store.Str(p.User).Uint(uint64(p.At)) })
+	paymentsByTime = indexBy(payments, "payments_by_time", func(p Payment) store.Key { return store.Uint(uint64(p.At)) })
+	paymentsOpen   = store.NewIndex(payments, "payments_open", func(_ store.Key, p Payment) []store.Key {
 		if p.Problem == "" {
 			return nil
 		}
@@ -149,13 +143,7 @@ type BookPayment struct {
 }
 
 func (c BookPayment) apply(tx *Tx) (Payment, error) {
-	if r := tx.begun(); r != nil {
-		return Payment{}, r
-	}
-	if c.Provider == "" || c.ID == "" {
-		return Payment{}, invalid("id", "must not be empty")
-	}
-	if r := tooLong("payment", c.Provider, c.ID, c.User, c.Product, c.Money, c.Of); r != nil {
+	if r := cmp.Or(tx.begun(), required("id", c.Provider, c.ID), tooLong("payment", c.Provider, c.ID, c.User, c.Product, c.Money, c.Of)); r != nil {
 		return Payment{}, r
 	}
 	if c.Refunded < 0 || c.Refunded > Whole || c.Disputed != nil && (*c.Disputed < 0 || *c.Disputed > Whole) {
@@ -377,15 +365,12 @@ type KeepEvent struct {
 	Body     []byte `cbor:"4,keyasint"`
 }
 
-// EventKept answers KeepEvent.
-type EventKept struct{}
-
-func (c KeepEvent) apply(tx *Tx) (EventKept, error) {
+func (c KeepEvent) apply(tx *Tx) (Ack, error) {
 	if r := tooLong("event", c.Provider, c.ID, c.Type); r != nil {
-		return EventKept{}, r
+		return Ack{}, r
 	}
 	if len(c.Body) > maxBody {
-		return EventKept{}, invalid("body", "%d bytes are too long, at most %d are allowed", len(c.Body), maxBody)
+		return Ack{}, invalid("body", "%d bytes are too long, at most %d are allowed", len(c.Body), maxBody)
 	}
 	n := 0
 	for k := range unreadEvents.Backward(tx, "", "") {
@@ -397,10 +382,8 @@ func (c KeepEvent) apply(tx *Tx) (EventKept, error) {
 	k := store.Uint(index).Uint(uint64(ordinal))
 	unreadEvents.Put(tx.Tx, k, UnreadEvent{Provider: c.Provider, ID: c.ID, Type: c.Type, Body: c.Body, At: tx.wall()})
 	setTimer(tx, tx.now()+unreadKept, unreadOld, k)
-	return EventKept{}, nil
+	return Ack{}, nil
 }
-
-func forgetEvent(tx *Tx, ref store.Key) { unreadEvents.Delete(tx.Tx, ref) }
 
 // PaymentOf gives one.
 func (v *View) PaymentOf(provider, id string) (p Payment, ok bool) {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -67,9 +68,7 @@ var (
 	})
 
 	// leasesByJob are all that are kept of a job, in the order of their fences.
-	leasesByJob = store.NewIndex(leases, "leases_by_job", func(_ store.Key, l LeaseRow) []store.Key {
-		return []store.Key{store.Str(l.Job)}
-	})
+	leasesByJob = indexBy(leases, "leases_by_job", func(l LeaseRow) store.Key { return store.Str(l.Job) })
 
 	// leasesLive are those that have not ended.
 	leasesLive = store.NewIndex(leases, "leases_live", func(_ store.Key, l LeaseRow) []store.Key {
@@ -87,9 +86,11 @@ func takeFromLease(tx *Tx, it *Item) {
 	if !ok {
 		return
 	}
-	l.Held = slices.DeleteFunc(slices.Clone(l.Held), func(i int) bool { return i == it.Idx })
+	l.Held = slices.DeleteFunc(l.Held, func(i int) bool { return i == it.Idx })
 	if len(l.Held) == 0 {
-		endLease(tx, &l, endedDone)
+		l.Ended = endedDone
+		setTimer(tx, tx.now()+leaseAfterlife, leaseOld, store.Uint(l.Fence))
+		tx.changes.lease(LeaseChange{Fence: l.Fence, Ended: true})
 	}
 	leases.Put(tx.Tx, store.Uint(l.Fence), l)
 }
@@ -101,7 +102,6 @@ func answered(tx *Tx, fence uint64, idx ...int) {
 	if !ok {
 		return
 	}
-	l.Answered = slices.Clone(l.Answered)
 	for _, i := range idx {
 		if !slices.Contains(l.Answered, i) {
 			l.Answered = append(l.Answered, i)
@@ -110,19 +110,10 @@ func answered(tx *Tx, fence uint64, idx ...int) {
 	leases.Put(tx.Tx, store.Uint(fence), l)
 }
 
-// endLease ends a lease that holds nothing any more; the caller writes the row.
-func endLease(tx *Tx, l *LeaseRow, why string) {
-	l.Ended = why
-	setTimer(tx, tx.now()+leaseAfterlife, leaseOld, store.Uint(l.Fence))
-	tx.changes.lease(LeaseChange{Fence: l.Fence, Ended: true})
-}
-
-func forgetLease(tx *Tx, ref store.Key) { leases.Delete(tx.Tx, ref) }
-
 // live gives a lease that its holder has not lost.
 func (tx *Tx) live(fence uint64) (LeaseRow, *Refusal) {
 	l, ok := leases.Get(tx, store.Uint(fence))
-	if !ok || l.Ended == endedLost || l.Ended == endedReleased {
+	if !ok || l.Lost() {
 		return l, Refuse(LeaseLost, "the lease is not held any more; drop its items and ask for new work")
 	}
 	return l, nil
@@ -173,10 +164,7 @@ const (
 
 func (c Lease) apply(tx *Tx) (LeasedWork, error) {
 	for _, w := range c.Wants {
-		if w.Worker == "" {
-			return LeasedWork{}, invalid("worker_id", "must not be empty")
-		}
-		if r := tooLong("worker_id", w.Worker, w.Poll); r != nil {
+		if r := cmp.Or(required("worker_id", w.Worker), tooLong("worker_id", w.Worker, w.Poll)); r != nil {
 			return LeasedWork{}, r
 		}
 	}
@@ -240,12 +228,14 @@ func (r *round) next() bool {
 	if !found {
 		return false
 	}
-	i, warm, ok := r.warmer(h, presets)
-	if ok {
-		h = warm
-	} else if i, ok = r.choose(h); !ok {
-		r.held[h.ref.queue] = true
-		return true
+	i, warm := r.taker(h.ref.queue)
+	if !warm {
+		if other, ok := r.warmer(r.wants[i], h, presets); ok {
+			h = other
+		} else if r.waitsForWarm(h) {
+			r.held[h.ref.queue] = true
+			return true
+		}
 	}
 	g, w := r.grant(i, h), r.wants[i]
 	r.left = slices.DeleteFunc(r.left, func(k int) bool {
@@ -260,16 +250,24 @@ func (r *round) next() bool {
 
 // presets are those of ready work that somebody waits for and nobody holds up.
 func (r *round) presets() []string {
-	var out []string
-	for _, p := range sorted(r.tx.m.Waiting) {
-		if r.held[p] || paused(r.tx, presetIn(p)) {
-			continue
-		}
-		if slices.ContainsFunc(r.left, func(i int) bool { return r.wants[i].Takes(p) }) {
-			out = append(out, p)
+	return slices.DeleteFunc(sorted(r.tx.m.Waiting), func(p string) bool {
+		return r.held[p] || paused(r.tx, presetIn(p)) || !slices.ContainsFunc(r.left, func(i int) bool { return r.wants[i].Takes(p) })
+	})
+}
+
+// taker finds the worker for one of [round.presets]: the first that has it warm, else the first that takes it.
+func (r *round) taker(queue string) (first int, warm bool) {
+	first = -1
+	for _, i := range r.left {
+		switch w := r.wants[i]; {
+		case !w.Takes(queue):
+		case w.HasLoaded(queue):
+			return i, true
+		case first < 0:
+			first = i
 		}
 	}
-	return out
+	return first, false
 }
 
 // warmer finds, where no worker that waits has the head's preset warm, other work
@@ -277,69 +275,37 @@ func (r *round) presets() []string {
 // head's class or the user whose turn it is would be passed over by more than
 // slack. When more is ordered than can be done, all work has waited for long and
 // one worker at a time comes; without this rule it would change models each time.
-func (r *round) warmer(h head, presets []string) (int, head, bool) {
-	first := -1
-	for _, i := range r.left {
-		w := r.wants[i]
-		if !w.Takes(h.ref.queue) {
-			continue
-		}
-		if w.HasLoaded(h.ref.queue) {
-			return 0, head{}, false
-		}
-		if first < 0 {
-			first = i
-		}
-	}
-	if first < 0 || h.lane {
-		return 0, head{}, false
-	}
-	w := r.wants[first]
+func (r *round) warmer(w Want, h head, presets []string) (head, bool) {
 	var loaded []string
 	for _, p := range presets {
 		if w.Takes(p) && w.HasLoaded(p) {
 			loaded = append(loaded, p)
 		}
 	}
-	if len(loaded) == 0 {
-		return 0, head{}, false
+	if h.lane || len(loaded) == 0 {
+		return head{}, false
 	}
 	s, found := fairest(r.tx, loaded)
 	if !found {
-		return 0, head{}, false
+		return head{}, false
 	}
 	its, theirs := classOf(r.tx, h.share.Class), classOf(r.tx, s.Class)
 	turn, _ := fairestOf(r.tx, s.Class, presets)
 	if theirs.VTime > its.VTime+r.tx.slack()/weightOf(r.tx, its.Name) || s.VTime > turn.VTime+r.tx.slack() {
-		return 0, head{}, false
+		return head{}, false
 	}
-	warm, found := earliest(r.tx, s, loaded)
-	return first, warm, found
+	return earliest(r.tx, s, loaded)
 }
 
-// choose finds the worker for a head: one that has the preset warm, else the
-// first that takes it. False: a warm worker may be free in a moment, and the work
+// waitsForWarm reports whether a head stays in the queue: a warm worker may be free in a moment, and the work
 // has waited for less than warmWait.
-func (r *round) choose(h head) (int, bool) {
-	preset := presetIn(h.ref.queue)
-	first := -1
-	for _, i := range r.left {
-		w := r.wants[i]
-		switch {
-		case !w.Takes(h.ref.queue):
-		case slices.Contains(w.Loaded, preset):
-			return i, true
-		case first < 0:
-			first = i
-		}
+func (r *round) waitsForWarm(h head) bool {
+	until := h.since + warmWait
+	if until <= r.tx.now() || !r.warmElsewhere(presetIn(h.ref.queue)) {
+		return false
 	}
-	if until := h.since + warmWait; until > r.tx.now() && r.warmElsewhere(preset) {
-		if r.answer.RetryAt == 0 || until < r.answer.RetryAt {
-			r.answer.RetryAt = until
-		}
-		return 0, false
-	}
-	return first, true
+	r.answer.RetryAt = min(cmp.Or(r.answer.RetryAt, until), until)
+	return true
 }
 
 // warmElsewhere says whether a worker that is at work now has the preset warm. All

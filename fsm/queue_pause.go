@@ -85,7 +85,7 @@ func (c PurgeQueue) deed() deed {
 
 func (c PurgeQueue) apply(tx *Tx) (Purged, error) {
 	var a Purged
-	ids := c.jobs(tx, c.Limit+1)
+	ids := c.jobs(tx, tx.m, c.Limit+1)
 	if len(ids) > c.Limit {
 		ids, a.More = ids[:max(c.Limit, 0)], true
 	}
@@ -100,9 +100,7 @@ func (c PurgeQueue) apply(tx *Tx) (Purged, error) {
 			}
 			a.Items += open
 		}
-		closeItems(tx, &j, Canceled, "")
-		end(tx, &j, Canceled, "purged")
-		jobs.Put(tx.Tx, store.Str(id), j)
+		abort(tx, &j, Canceled, "", "purged")
 		a.Jobs++
 	}
 	return a, nil
@@ -110,8 +108,8 @@ func (c PurgeQueue) apply(tx *Tx) (Purged, error) {
 
 // jobs finds the first jobs with ready work that are meant, in the queue's order. It
 // looks at one key of each, and at those of its user alone if there is one.
-func (c PurgeQueue) jobs(r store.Reader, most int) (ids []string) {
-	queues := readyQueues(r)
+func (c PurgeQueue) jobs(r store.Reader, m *meta, most int) (ids []string) {
+	queues := sorted(m.Waiting)
 	if c.Preset != "" {
 		queues = queuesOf(c.Preset, queues)
 	}
@@ -138,16 +136,14 @@ func (c PurgeQueue) jobs(r store.Reader, most int) (ids []string) {
 
 // Waits counts the ready items that a purge of a preset and a user would cancel; ""
 // is any.
-func (v *View) Waits(preset, user string) (n int) {
+func (v *View) Waits(preset, user string) int {
 	waiting := v.meta.Waiting
 	if user != "" {
 		s, _ := shares.Get(v, store.Str(user))
 		waiting = s.Waiting
 	}
-	for p, k := range waiting {
-		if preset == "" || preset == presetIn(p) {
-			n += k
-		}
+	if preset == "" {
+		return sumOf(waiting)
 	}
-	return n
+	return byPreset(waiting)[preset]
 }

@@ -62,22 +62,25 @@ func count(tx *Tx, s *share, queue string, by int) {
 // add gives a copy of counts with one changed; views may hold the old map.
 func add(counts map[string]int, key string, by int) map[string]int {
 	out := maps.Clone(counts)
-	if out == nil {
-		out = map[string]int{}
-	}
-	if out[key] += by; out[key] == 0 {
+	if tally(&out, key, by); out[key] == 0 {
 		delete(out, key)
 	}
 	return out
 }
 
-// waiting is the number of ready items in the cluster.
-func waiting(tx *Tx) int {
-	n := 0
-	for _, k := range tx.m.Waiting {
+func sumOf(counts map[string]int) (n int) {
+	for _, k := range counts {
 		n += k
 	}
 	return n
+}
+
+// queueFull refuses more ready items than the queue has room for.
+func (tx *Tx) queueFull(more int) *Refusal {
+	if sumOf(tx.m.Waiting)+more > tx.current().QueueDepth {
+		return Refuse(QueueFull, "the queue is full; try again later").retryIn(30)
+	}
+	return nil
 }
 
 // firstReady is the first ready item of a prefix behind a key.
@@ -91,18 +94,6 @@ func firstReady(r store.Reader, prefix, after store.Key) (ref readyRef, found bo
 // lastReady is behind all keys of an item's job.
 func lastReady(ref readyRef) store.Key {
 	return store.Str(ref.queue).Str(ref.user).Uint(ref.turn).Str(ref.job).Uint(1<<64 - 1)
-}
-
-// readyQueues are the queues that have work, in order.
-func readyQueues(r store.Reader) (queues []string) {
-	for after := store.Key(""); ; {
-		ref, found := firstReady(r, "", after)
-		if !found {
-			return queues
-		}
-		queues = append(queues, ref.queue)
-		after = store.Str(ref.queue + "\x00") // the next name that there could be
-	}
 }
 
 // countReady is count for a job's user, whose share is written.
@@ -221,34 +212,23 @@ func earliest(tx *Tx, s share, presets []string) (first head, found bool) {
 // limit for its next grant, and its first work. It is the user's wait that counts,
 // not an item's age: who orders a mountain has old items whatever it is given.
 func oldestOverdue(tx *Tx, presets []string) (best head, found bool) {
-	var longest int64
+	longest := int64(-1) // who has just reached the limit is overdue by 0
 	for _, c := range classes.Scan(tx, "") {
 		limit := tx.current().Plans[c.Name].MaxWait
 		if c.Waiting == 0 || limit <= 0 {
 			continue
 		}
 		for _, p := range presets {
-			h, over, any := overdueOf(tx, c.Name, p, limit)
-			if any && (!found || over > longest) {
-				best, longest, found = h, over, true
+			s, waits := firstRow(hungry.Scan(tx, store.Str(p).Str(c.Name)))
+			if over := tx.now() - s.Hungry - limit; waits && over > longest {
+				if h, ok := earliest(tx, s, []string{p}); ok {
+					h.lane = true
+					best, longest, found = h, over, true
+				}
 			}
 		}
 	}
 	return best, found
-}
-
-// overdueOf is the hungriest user of one class and preset, and by how much it is
-// overdue.
-func overdueOf(tx *Tx, class, preset string, limit int64) (h head, over int64, found bool) {
-	for _, s := range hungry.Scan(tx, store.Str(preset).Str(class)) {
-		if over = tx.now() - s.Hungry - limit; over < 0 {
-			break
-		}
-		h, found = earliest(tx, s, []string{preset})
-		h.lane = true
-		return h, over, found
-	}
-	return head{}, 0, false
 }
 
 // grant gives the head, and more of the same job, to a waiting worker.
@@ -266,13 +246,11 @@ func (r *round) grant(i int, h head) *Grant {
 	}
 	tx.through = w.Worker
 	tx.say(note{Kind: noteGrant, Of: j.ID, Who: w.Worker, Num: l.Fence, Count: len(picked)})
-	g := &Grant{Exec: p.Exec}
 	if !slices.Contains(w.Loaded, j.Preset) {
-		g.Load = p.Load
+		l.Load = p.Load
 	}
-	l.Load = g.Load
 	if p.Exec > 0 {
-		l.Budget = g.Load + int64(len(picked))*p.Exec
+		l.Budget = l.Load + int64(len(picked))*p.Exec
 	}
 	for n := range picked {
 		it := &picked[n]
@@ -291,8 +269,7 @@ func (r *round) grant(i int, h head) *Grant {
 	r.account(w, h, j, len(picked))
 	startRunning(tx, &j, w.Worker)
 	tx.changes.lease(LeaseChange{Fence: l.Fence, Granted: &l})
-	g.Lease, g.Job = l, j
-	return g
+	return &Grant{Lease: l, Job: j, Load: l.Load, Exec: p.Exec}
 }
 
 // account books a grant of n items: the user's and its class's virtual time, the
@@ -348,8 +325,8 @@ func (r *round) pick(w Want, h head) (Job, []Item) {
 }
 
 // presetOf gives the job's preset as it was when the job was created.
-func presetOf(tx *Tx, j Job) Preset {
-	s, _ := settingsCache.Get(tx, store.Uint(j.Settings))
+func presetOf(r store.Reader, j Job) Preset {
+	s, _ := settingsCache.Get(r, store.Uint(j.Settings))
 	return s.Presets[j.Preset]
 }
 
@@ -360,8 +337,7 @@ func regrant(r store.Reader, w Want) *Grant {
 	}
 	for _, l := range leasesByPoll.Scan(r, store.Str(w.Worker).Str(w.Poll)) {
 		j, _ := jobs.Get(r, store.Str(l.Job))
-		s, _ := settingsCache.Get(r, store.Uint(j.Settings))
-		return &Grant{Lease: l, Job: j, Load: l.Load, Exec: s.Presets[j.Preset].Exec}
+		return &Grant{Lease: l, Job: j, Load: l.Load, Exec: presetOf(r, j).Exec}
 	}
 	return nil
 }
@@ -464,13 +440,8 @@ func asleep(tx *Tx, c class) bool {
 }
 
 // offered are the presets of ready work; since level 2 without those that are paused.
-func offered(tx *Tx) (out []string) {
-	for _, p := range sorted(tx.m.Waiting) {
-		if tx.level() < 2 || !paused(tx, presetIn(p)) {
-			out = append(out, p)
-		}
-	}
-	return out
+func offered(tx *Tx) []string {
+	return slices.DeleteFunc(sorted(tx.m.Waiting), func(p string) bool { return tx.level() >= 2 && paused(tx, presetIn(p)) })
 }
 
 // resumed brings those who wait for a preset that was paused up to the others:

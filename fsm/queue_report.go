@@ -68,8 +68,7 @@ func (c Report) apply(tx *Tx) (Reported, error) {
 	for _, res := range c.Results {
 		answered(tx, c.Fence, res.Idx)
 	}
-	settle(tx, &j)
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	settle(tx, &j, "")
 	a.JobStatus = j.Status
 	return a, nil
 }
@@ -140,9 +139,7 @@ func (c Callback) apply(tx *Tx) (CalledBack, error) {
 	case it.final():
 		return CalledBack{}, nil
 	case j.Status != Queued && j.Status != Running:
-		r := Refuse(JobInvalidTransition, "the job is %s; only an executed job takes results", j.Status)
-		r.Status = j.Status
-		return CalledBack{}, r
+		return CalledBack{}, Refuse(JobInvalidTransition, "the job is %s; only an executed job takes results", j.Status).withStatus(j.Status)
 	case c.Fence != 0 && it.Fence != c.Fence:
 		return CalledBack{}, Refuse(LeaseLost, "the lease is not held any more; the item is somebody else's")
 	}
@@ -171,8 +168,7 @@ func (c Callback) apply(tx *Tx) (CalledBack, error) {
 	if c.Result.Done && c.Fence == 0 && tx.level() >= grantLevel {
 		publishNamed(tx, c.Result)
 	}
-	settle(tx, &j)
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	settle(tx, &j, "")
 	return CalledBack{Processed: true}, nil
 }
 
@@ -243,8 +239,7 @@ func (c Release) apply(tx *Tx) (Released, error) {
 		l.Ended = endedReleased // what comes now from its holder is stale
 		leases.Put(tx.Tx, store.Uint(c.Fence), l)
 	}
-	settle(tx, &j)
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	settle(tx, &j, "")
 	return a, nil
 }
 
@@ -276,7 +271,8 @@ func setBack(tx *Tx, j *Job, it *Item, f failure) {
 		it.blame(tx, f.worker, f.what)
 		tally(&tx.changes.Tally.Tries, f.cause, 1)
 	}
-	n := it.tried(f.cause)
+	tally(&it.Tries, f.cause, 1)
+	n := it.Tries[f.cause]
 	it.Alone = it.Alone || p.alone
 	switch {
 	case p.final:
@@ -308,7 +304,7 @@ func (f failure) epitaph(tx *Tx, n int) Text {
 // leases by two workers, or by the only one there is, or one more in any case.
 func poison(tx *Tx, it *Item, n int, worker string) bool {
 	if !slices.Contains(it.LostBy, worker) {
-		it.LostBy = append(slices.Clone(it.LostBy), worker)
+		it.LostBy = append(it.LostBy, worker)
 	}
 	return n > deadAfter || n == deadAfter && (len(it.LostBy) > 1 || !othersThan(tx, worker))
 }
@@ -370,15 +366,21 @@ func (c ExpireLeases) apply(tx *Tx) (LeasesExpired, error) {
 func loseLease(tx *Tx, l LeaseRow, cause Cause, what Text) {
 	tx.through = l.Worker
 	tx.say(note{Kind: noteLost, Of: l.Job, Who: l.Worker, Num: l.Fence, Count: len(l.Held), Text: what})
-	j, _ := jobs.Get(tx, store.Str(l.Job))
 	f := failure{cause: cause, worker: l.Worker, what: what}
+	j := revokeLease(tx, l, f)
+	missed(tx, l.Worker)
+	f.blameWorker(tx, j.Preset)
+}
+
+// revokeLease sets back every item that a lease holds, and ends it.
+func revokeLease(tx *Tx, l LeaseRow, f failure) Job {
+	j, _ := jobs.Get(tx, store.Str(l.Job))
 	for _, idx := range l.Held {
 		it, _ := items.Get(tx, itemKey(l.Job, idx))
 		setBack(tx, &j, &it, f)
 	}
 	endSilent(tx, &j, l.Fence)
-	missed(tx, l.Worker)
-	f.blameWorker(tx, j.Preset)
+	return j
 }
 
 // unconfirm takes back a lease whose holder was never heard of, or that its
@@ -416,8 +418,7 @@ func endSilent(tx *Tx, j *Job, fence uint64) {
 		tx.changes.Tally.Lost++
 		leases.Put(tx.Tx, store.Uint(fence), l)
 	}
-	settle(tx, j)
-	jobs.Put(tx.Tx, store.Str(j.ID), *j)
+	settle(tx, j, "")
 }
 
 // Cause is why an attempt at an item came to nothing. Causes decide: each has its
@@ -459,20 +460,12 @@ var policies = map[Cause]policy{
 	BadInput:     {final: true},
 }
 
-// known gives a cause that is in the table.
-func (c Cause) known() Cause {
-	if _, ok := policies[c]; ok {
-		return c
-	}
-	return Transient
-}
-
 // named gives the cause that a worker names: Lost is the machine's own word.
 func (c Cause) named() Cause {
-	if c == Lost {
+	if _, known := policies[c]; !known || c == Lost {
 		return Transient
 	}
-	return c.known()
+	return c
 }
 
 // jitter spreads a wait by up to a tenth either way, so that items that failed

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -60,10 +61,8 @@ func (s share) ranked(by uint64) (keys []store.Key) {
 }
 
 func classOf(tx *Tx, name string) class {
-	c, ok := classes.Get(tx, store.Str(name))
-	if !ok {
-		c = class{Name: name}
-	}
+	c, _ := classes.Get(tx, store.Str(name))
+	c.Name = name
 	return c
 }
 
@@ -114,10 +113,8 @@ func raise(times map[string]uint64, preset string, to uint64) map[string]uint64 
 	if times[preset] >= to {
 		return times
 	}
-	out := maps.Clone(times)
-	if out == nil {
-		out = map[string]uint64{}
-	}
+	out := make(map[string]uint64, len(times)+1)
+	maps.Copy(out, times)
 	out[preset] = to
 	return out
 }
@@ -139,9 +136,7 @@ func correct(tx *Tx, j Job, millis int64) {
 	}
 	millis = min(millis, maxMillis)
 	p, _ := paces.Get(tx, store.Str(j.Preset))
-	if p.Millis == 0 {
-		p.Millis = millis
-	}
+	p.Millis = cmp.Or(p.Millis, millis)
 	off := (millis - p.Millis) * tick / p.Millis
 	p.Millis = max(p.Millis+(millis-p.Millis)/16, 1)
 	paces.Put(tx.Tx, store.Str(j.Preset), p)
@@ -205,10 +200,7 @@ func reweigh(tx *Tx, u User) {
 	if !ok {
 		return
 	}
-	ready := 0
-	for _, n := range s.Waiting {
-		ready += n
-	}
+	ready := sumOf(s.Waiting)
 	old, now := classOf(tx, s.Class), classOf(tx, u.Plan)
 	if old.Name != now.Name {
 		old.Waiting -= ready
@@ -273,9 +265,9 @@ func relabel(tx *Tx, after store.Key) {
 }
 
 // sorted gives a map's keys in order: the same choice on every node.
-func sorted(counts map[string]int) []string {
-	keys := make([]string, 0, len(counts))
-	for k := range counts {
+func sorted[V any](m map[string]V) []string {
+	keys := make([]string, 0, len(m))
+	for k := range m {
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)

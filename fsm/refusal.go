@@ -110,6 +110,12 @@ func (r *Refusal) retryIn(seconds int) *Refusal {
 	return r
 }
 
+// withStatus adds the status of the job that cannot take a step.
+func (r *Refusal) withStatus(s Status) *Refusal {
+	r.Status = s
+	return r
+}
+
 // Refuse makes a refusal. The message is for a person and says what to do; a rule's stands in [wordings].
 func Refuse(code Code, format string, args ...any) *Refusal {
 	return &Refusal{Code: code, Message: say(format, args...)}
@@ -161,6 +167,14 @@ func tooLong(field string, names ...string) *Refusal {
 		if len(n) > maxName {
 			return invalid(field, "%d bytes are too long, at most %d are allowed", len(n), maxName)
 		}
+	}
+	return nil
+}
+
+// required refuses a field of which a value is empty.
+func required(field string, values ...string) *Refusal {
+	if slices.Contains(values, "") {
+		return invalid(field, "must not be empty")
 	}
 	return nil
 }

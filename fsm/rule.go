@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	"github.com/akfldk1028/stoker/store"
@@ -29,9 +29,7 @@ var (
 	rules = store.NewTable[Rule]("rules") // (user, rule)
 
 	// rulesByID finds a rule of which only the id is known.
-	rulesByID = store.NewIndex(rules, "rules_by_id", func(_ store.Key, r Rule) []store.Key {
-		return []store.Key{store.Str(r.ID)}
-	})
+	rulesByID = indexBy(rules, "rules_by_id", func(r Rule) store.Key { return store.Str(r.ID) })
 )
 
 func ruleKey(user, id string) store.Key { return store.Str(user).Str(id) }
@@ -63,13 +61,7 @@ func (c CreateRule) apply(tx *Tx) (Rule, error) {
 	if !ok {
 		return Rule{}, Refuse(InvalidPreset, "no preset %q", c.Preset)
 	}
-	if r := tooLong("id", c.ID); r != nil {
-		return Rule{}, r
-	}
-	if c.Name == "" {
-		return Rule{}, invalid("name", "must not be empty")
-	}
-	if r := p.check(c.Concepts, c.Protect); r != nil {
+	if r := cmp.Or(tooLong("id", c.ID), required("name", c.Name), p.check(c.Concepts, c.Protect)); r != nil {
 		return Rule{}, r
 	}
 	if limit := u.plan(tx.current()).MaxRuleSlots; u.RuleSlots >= limit {
@@ -160,7 +152,7 @@ func (p Preset) check(concepts map[string]Concept, protect []string) *Refusal {
 	if len(concepts) == 0 {
 		return invalid("concepts", "name at least one of %v", p.Concepts)
 	}
-	for _, name := range slices.Sorted(maps.Keys(concepts)) { // the first complaint must be the same on every node
+	for _, name := range sorted(concepts) { // the first complaint must be the same on every node
 		switch {
 		case !slices.Contains(p.Concepts, name):
 			return invalid("concepts."+name, "preset %s has no such concept; it has %v", p.ID, p.Concepts)

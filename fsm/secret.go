@@ -134,18 +134,15 @@ type DeleteSecret struct {
 	Name string `cbor:"1,keyasint"`
 }
 
-// SecretDeleted answers DeleteSecret.
-type SecretDeleted struct{}
-
-func (c DeleteSecret) apply(tx *Tx) (SecretDeleted, error) {
+func (c DeleteSecret) apply(tx *Tx) (Ack, error) {
 	key := secretKey(UseNamed, c.Name)
 	s, ok := secrets.Get(tx, key)
 	if !ok {
-		return SecretDeleted{}, Refuse(NotFound, "no secret %.80q", c.Name)
+		return Ack{}, Refuse(NotFound, "no secret %.80q", c.Name)
 	}
 	clearTimer(tx, s.Until, secretOld, key)
 	forgetSecret(tx, key)
-	return SecretDeleted{}, nil
+	return Ack{}, nil
 }
 
 func (c DeleteSecret) deed() deed { return deed{Subject: c.Name} }
@@ -164,12 +161,9 @@ type Resealed struct {
 	Sealed []byte   `cbor:"4,keyasint"`
 }
 
-// Rekeyed answers Rekey.
-type Rekeyed struct{}
-
-func (c Rekey) apply(tx *Tx) (Rekeyed, error) {
+func (c Rekey) apply(tx *Tx) (Ack, error) {
 	if c.SealKey == "" || len(c.SealKey) > maxName {
-		return Rekeyed{}, invalid("seal_key", "must have 1 to %d bytes", maxName)
+		return Ack{}, invalid("seal_key", "must have 1 to %d bytes", maxName)
 	}
 	changed := Refuse(Unavailable, "a secret has changed meanwhile; try again")
 	brought := map[store.Key]bool{}
@@ -177,13 +171,13 @@ func (c Rekey) apply(tx *Tx) (Rekeyed, error) {
 		key := secretKey(r.Use, r.ID)
 		s, ok := secrets.Get(tx, key)
 		if !ok || sha256.Sum256(s.Sealed) != r.Was {
-			return Rekeyed{}, changed
+			return Ack{}, changed
 		}
 		brought[key] = true
 	}
 	for k, s := range secrets.Scan(tx, "") {
 		if !brought[k] && len(s.Sealed) > 0 {
-			return Rekeyed{}, changed
+			return Ack{}, changed
 		}
 	}
 	for _, r := range c.Secrets {
@@ -193,7 +187,7 @@ func (c Rekey) apply(tx *Tx) (Rekeyed, error) {
 		secrets.Put(tx.Tx, key, s)
 	}
 	tx.m.SealKey = c.SealKey
-	return Rekeyed{}, nil
+	return Ack{}, nil
 }
 
 func (c Rekey) deed() deed { return deed{Subject: c.SealKey} }
@@ -297,32 +291,29 @@ type KeepACME struct {
 	SealKey string `cbor:"3,keyasint,omitempty"` // see PutSecret
 }
 
-// ACMEKept answers KeepACME.
-type ACMEKept struct{}
-
 // maxACME is how many names there may be: three for each domain.
 const maxACME = 64
 
-func (c KeepACME) apply(tx *Tx) (ACMEKept, error) {
+func (c KeepACME) apply(tx *Tx) (Ack, error) {
 	if c.Name == "" || len(c.Sealed) > maxSealed {
-		return ACMEKept{}, invalid("name", "a name is needed, and at most 16 KiB")
+		return Ack{}, invalid("name", "a name is needed, and at most 16 KiB")
 	}
 	if r := tooLong("name", c.Name); r != nil {
-		return ACMEKept{}, r
+		return Ack{}, r
 	}
 	key := secretKey(UseACME, c.Name)
 	if len(c.Sealed) == 0 {
 		secrets.Delete(tx.Tx, key)
-		return ACMEKept{}, nil
+		return Ack{}, nil
 	}
 	if r := tx.sealed(c.SealKey); r != nil {
-		return ACMEKept{}, r
+		return Ack{}, r
 	}
 	if !secrets.Has(tx, key) && secrets.Len(tx, store.Str(UseACME)) >= maxACME {
-		return ACMEKept{}, invalid("name", "there are %d names; use fewer domains", maxACME)
+		return Ack{}, invalid("name", "there are %d names; use fewer domains", maxACME)
 	}
 	putSecret(tx, UseACME, Secret{ID: c.Name, Sealed: c.Sealed})
-	return ACMEKept{}, nil
+	return Ack{}, nil
 }
 
 // ACME finds what was kept under a name. It is sealed.

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -236,11 +235,11 @@ func (s Settings) flawsAt(level uint64) []Field {
 	_, free := s.Plans[firstPlan]
 	f.unless(free, "plans."+firstPlan, "is missing: it is the plan of every new user")
 	f.atMost(len(s.Plans), maxPlans, "plans")
-	for _, name := range slices.Sorted(maps.Keys(s.Plans)) {
+	for _, name := range sorted(s.Plans) {
 		s.Plans[name].flaws(&f, name)
 	}
 	f.unless(len(s.Presets) >= 1 && len(s.Presets) <= maxPresets, "presets", "must be 1 to %d", maxPresets)
-	for _, id := range slices.Sorted(maps.Keys(s.Presets)) {
+	for _, id := range sorted(s.Presets) {
 		s.Presets[id].flaws(&f, id)
 	}
 	f.span(s.Budgets.Upload, second, year, "budgets.upload")
@@ -347,13 +346,11 @@ func (r *Rates) flaws(f *flaws) {
 	if r == nil {
 		return
 	}
-	for _, one := range []struct {
-		name string
-		is   int
-	}{
-		{"signups_per_minute", r.SignUps}, {"requests_per_second", r.Address},
-		{"user_requests_per_second", r.User}, {"wrong_tokens_per_minute", r.WrongTokens},
-	} {
-		f.unless(one.is >= -1 && one.is <= maxCalls, "rates."+one.name, "must be between 1 and %d, or -1 for no limit", maxCalls)
+	rate := func(n int, name string) {
+		f.unless(n >= -1 && n <= maxCalls, "rates."+name, "must be between 1 and %d, or -1 for no limit", maxCalls)
 	}
+	rate(r.SignUps, "signups_per_minute")
+	rate(r.Address, "requests_per_second")
+	rate(r.User, "user_requests_per_second")
+	rate(r.WrongTokens, "wrong_tokens_per_minute")
 }

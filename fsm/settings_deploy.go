@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"github.com/akfldk1028/stoker/store"
@@ -52,26 +51,20 @@ func (c Rollback) deed() deed {
 func shorten(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxName)], "") }
 
 func (c Deploy) apply(tx *Tx) (Deployed, error) {
-	if r := tx.begun(); r != nil {
-		return Deployed{}, r
-	}
 	return tx.deploy(c.Settings, c.Base, Deployment{Author: c.Author, Message: c.Message})
 }
 
 func (c Rollback) apply(tx *Tx) (Deployed, error) {
-	if r := tx.begun(); r != nil {
-		return Deployed{}, r
-	}
 	s, ok := settings.Get(tx, store.Uint(c.To))
 	if !ok {
-		return Deployed{}, Refuse(NotFound, "there is no version %d; %d is in force", c.To, tx.m.SettingsVersion)
+		return Deployed{}, cmp.Or(tx.begun(), Refuse(NotFound, "there is no version %d; %d is in force", c.To, tx.m.SettingsVersion))
 	}
 	return tx.deploy(s, c.Base, Deployment{Author: c.Author, Message: c.Message, Of: c.To})
 }
 
 // deploy checks settings and puts them into force, unless they are.
 func (tx *Tx) deploy(s Settings, base uint64, d Deployment) (Deployed, error) {
-	if r := cmp.Or(tooLong("message", d.Message), tooLong("author", d.Author)); r != nil {
+	if r := cmp.Or(tx.begun(), tooLong("message", d.Message), tooLong("author", d.Author)); r != nil {
 		return Deployed{}, r
 	}
 	now := *tx.current()
@@ -98,14 +91,14 @@ func (tx *Tx) deploy(s Settings, base uint64, d Deployment) (Deployed, error) {
 // TooEarly refuses what released nodes of a level do not read, and would leave out.
 func (s Settings) TooEarly(level uint64) error {
 	if (s.SignIn != nil || s.DeleteAfter != 0) && level < AccountsLevel {
-		return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", "sign_in or accounts", AccountsLevel, level)
+		return needsLevel("sign_in or accounts", AccountsLevel, level)
 	}
 	if s.Payments != nil && level < paymentsLevel {
-		return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", "payments", paymentsLevel, level)
+		return needsLevel("payments", paymentsLevel, level)
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Webhooks)) {
+	for _, name := range sorted(s.Webhooks) {
 		if s.Webhooks[name].APIKey != "" && level < hookAPILevel {
-			return Refuse(FeatureLevel, "%s needs feature level %d and the cluster is at %d: when all nodes run the new version, `stoker upgrade finalize` raises it", "webhooks."+name+".api_key", hookAPILevel, level)
+			return needsLevel("webhooks."+name+".api_key", hookAPILevel, level)
 		}
 	}
 	return nil
@@ -142,7 +135,7 @@ func mayDeploy(r store.Reader, now, s Settings, base, level uint64) *Refusal {
 	if wrong := s.flawsAt(level); len(wrong) > 0 {
 		return flawed(wrong...)
 	}
-	for _, plan := range slices.Sorted(maps.Keys(now.Plans)) {
+	for _, plan := range sorted(now.Plans) {
 		if _, stays := s.Plans[plan]; stays {
 			continue
 		}

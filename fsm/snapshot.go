@@ -66,10 +66,7 @@ func (s *Snapshot) Paced(w io.Writer) io.Writer {
 }
 
 // View reads the pinned state. It ends with the snapshot; do not close it.
-func (s *Snapshot) View() *View {
-	mt, _ := metaCache.Get(s.s, metaKey)
-	return &View{View: s.s.View, meta: mt}
-}
+func (s *Snapshot) View() *View { return viewOf(s.s.View) }
 
 // Close unpins the state.
 func (s *Snapshot) Close() { s.s.Close() }

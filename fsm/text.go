@@ -3,10 +3,8 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"reflect"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -110,7 +108,7 @@ func (s *Sentence) in(language map[string]string) string {
 // plain says a sentence of a newer version: what it is called, and what it is about.
 func (s *Sentence) plain() string {
 	words := strings.ReplaceAll(s.ID, "_", " ")
-	for i, name := range slices.Sorted(maps.Keys(s.Data)) {
+	for i, name := range sorted(s.Data) {
 		words += fmt.Sprintf("%s %s %v", [2]string{":", ","}[min(i, 1)], name, s.Data[name])
 	}
 	return words

@@ -49,11 +49,11 @@ var fires map[timerKind]func(tx *Tx, ref store.Key)
 func init() {
 	fires = map[timerKind]func(tx *Tx, ref store.Key){
 		originSilent: forgetOrigin,
-		idemOld:      forgetIdem,
+		idemOld:      forgetRow(idems),
 		jobDeadline:  jobRanOut,
 		itemReady:    itemComesBack,
-		leaseOld:     forgetLease,
-		deadOld:      forgetDead,
+		leaseOld:     forgetRow(leases),
+		deadOld:      forgetRow(dead),
 
 		workerSilent:   forgetWorker,
 		quarantineOver: endQuarantine,
@@ -64,10 +64,10 @@ func init() {
 		pictureOld:  forgetPicture,
 		objectOld:   forgetObject,
 
-		tokenOld:     forgetToken,
+		tokenOld:     forgetRow(tokens),
 		auditOld:     forgetAudits,
 		secretOld:    forgetSecret,
-		joinTokenOld: forgetJoinToken,
+		joinTokenOld: forgetRow(joinTokens),
 
 		capsMoved: recap,
 		uploadOld: forgetUpload,
@@ -77,11 +77,16 @@ func init() {
 		deliveryNext: deliveryGoesOn,
 
 		periodOver: planRanOut,
-		unreadOld:  forgetEvent,
+		unreadOld:  forgetRow(unreadEvents),
 
 		deletionDue: closeAccount,
 		exportOld:   dropExport,
 	}
+}
+
+// forgetRow returns what a timer does whose ref is the key of a row that has had its time.
+func forgetRow(t anyTable) func(*Tx, store.Key) {
+	return func(tx *Tx, ref store.Key) { t.Delete(tx.Tx, ref) }
 }
 
 // timer is one deadline; its key is (due, kind, ref).
@@ -101,7 +106,7 @@ func setTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
 	timers.Put(tx.Tx, timerKey(due, kind, ref), timer{kind, []byte(ref)})
 }
 
-// clearTimer takes back what setTimer added with the same words.
+// clearTimer takes back what setTimer added with the same words. No timer is due at 0.
 func clearTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
 	timers.Delete(tx.Tx, timerKey(due, kind, ref))
 }

@@ -69,11 +69,11 @@ func joinVerb(_ *stage, w words) ([]act, error) {
 }
 
 func revokeJoinTokenVerb(_ *stage, w words) ([]act, error) {
-	return single(does(RevokeJoinToken{ID: w["id"]}, func(JoinTokenRevoked) string { return "revoked" }), nil)
+	return single(does(RevokeJoinToken{ID: w["id"]}, func(Ack) string { return "revoked" }), nil)
 }
 
 func removeMemberVerb(_ *stage, w words) ([]act, error) {
-	return single(does(RemoveMember{ID: w["id"]}, func(MemberGone) string { return "gone" }), nil)
+	return single(does(RemoveMember{ID: w["id"]}, func(Ack) string { return "gone" }), nil)
 }
 
 // drain-node id=n1; with the word undo it is back.
@@ -155,7 +155,7 @@ func tellTrust(t Trust) string {
 
 // acme name=example.org value=x [key=k1]; no value forgets it.
 func acmeVerb(_ *stage, w words) ([]act, error) {
-	return single(does(KeepACME{Name: w["name"], Sealed: []byte(w["value"]), SealKey: w["key"]}, func(ACMEKept) string { return "ok" }), nil)
+	return single(does(KeepACME{Name: w["name"], Sealed: []byte(w["value"]), SealKey: w["key"]}, func(Ack) string { return "ok" }), nil)
 }
 
 func showCA(v *View, _ words) (string, error) {
@@ -178,7 +178,7 @@ func backupVerb(_ *stage, w words) ([]act, error) {
 func forgetVerb(_ *stage, w words) ([]act, error) {
 	var c ForgetBackup
 	_, err := fmt.Sscanf(w["id"], "bk_%d_%d", &c.Index, &c.Ordinal)
-	return single(does(c, func(BackupForgotten) string { return "ok" }), err)
+	return single(does(c, func(Ack) string { return "ok" }), err)
 }
 
 // restored why=restore found=7 [hold=n4,n5] [gone=n2] [ca] [token] [only]
@@ -387,7 +387,7 @@ func tellToken(t Token) string {
 }
 
 func revokeTokenVerb(_ *stage, w words) ([]act, error) {
-	return single(does(RevokeToken{Name: w["name"]}, func(TokenRevoked) string { return "revoked" }), nil)
+	return single(does(RevokeToken{Name: w["name"]}, func(Ack) string { return "revoked" }), nil)
 }
 
 // secret name=callback value=x [key=k1], the key that it is sealed with.
@@ -406,7 +406,7 @@ func secretVerb(_ *stage, w words) ([]act, error) {
 }
 
 func deleteSecretVerb(_ *stage, w words) ([]act, error) {
-	return single(does(DeleteSecret{Name: w["name"]}, func(SecretDeleted) string { return "deleted" }), nil)
+	return single(does(DeleteSecret{Name: w["name"]}, func(Ack) string { return "deleted" }), nil)
 }
 
 // rekey key=k1 [late] [short] seals all secrets anew; late, as they were before one
@@ -428,7 +428,7 @@ func rekeyVerb(s *stage, w words) ([]act, error) {
 	if w.has("short") {
 		c.Secrets = c.Secrets[1:]
 	}
-	return single(does(c, func(Rekeyed) string { return fmt.Sprintf("%d secrets", len(c.Secrets)) }), nil)
+	return single(does(c, func(Ack) string { return fmt.Sprintf("%d secrets", len(c.Secrets)) }), nil)
 }
 
 // roll-jwt id=k2 [key=k1] [drop]

@@ -139,7 +139,7 @@ func sameRecord(v *View, id string) error {
 
 // unsegment key=s1: its object is deleted, alone or with the word many among others.
 func unsegmentVerb(_ *stage, w words) ([]act, error) {
-	ok := func(ObjectDeleted) string { return "ok" }
+	ok := func(Ack) string { return "ok" }
 	if w.has("many") {
 		return single(does(DeleteObjects{Bucket: ArchiveBucket, Keys: []string{"nothing", w["key"]}}, ok), nil)
 	}

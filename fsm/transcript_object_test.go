@@ -103,7 +103,7 @@ func tellObject(o Object) string {
 
 func abortVerb(_ *stage, w words) ([]act, error) {
 	c := AbortUpload{Bucket: "photos", Key: w["key"], ID: w["id"]}
-	return single(does(c, func(UploadAborted) string { return "ok" }), nil)
+	return single(does(c, func(Ack) string { return "ok" }), nil)
 }
 
 // copy source=a to=b [old] [replace] [type=image/png] [meta=a:b]
@@ -128,7 +128,7 @@ func deleteManyVerb(_ *stage, w words) ([]act, error) {
 	for range n {
 		c.Keys = append(c.Keys, w.list("keys")...)
 	}
-	return single(does(c, func(ObjectDeleted) string { return "ok" }), err)
+	return single(does(c, func(Ack) string { return "ok" }), err)
 }
 
 // delete-matching keys=a,b [if-match=b] [if-any] [size=9] [second=3]

@@ -61,7 +61,7 @@ func mendPaymentVerb(_ *stage, w words) ([]act, error) {
 }
 
 func unreadVerb(_ *stage, w words) ([]act, error) {
-	return single(does(KeepEvent{Provider: "stripe", ID: w["id"], Type: w["type"], Body: []byte("{}")}, func(EventKept) string { return "ok" }), nil)
+	return single(does(KeepEvent{Provider: "stripe", ID: w["id"], Type: w["type"], Body: []byte("{}")}, func(Ack) string { return "ok" }), nil)
 }
 
 func tellPayment(p Payment) string {

@@ -213,7 +213,7 @@ func sessionVerb(_ *stage, w words) ([]act, error) {
 
 // goodbye worker=w1 session=s1
 func goodbyeVerb(_ *stage, w words) ([]act, error) {
-	return single(does(CloseSession{Worker: w["worker"], Session: w["session"]}, func(SessionClosed) string { return "ok" }), nil)
+	return single(does(CloseSession{Worker: w["worker"], Session: w["session"]}, func(Ack) string { return "ok" }), nil)
 }
 
 // worker name=w1 state=draining [why=…]; no state is active.

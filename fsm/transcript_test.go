@@ -416,7 +416,7 @@ func beginVerb(s *stage, w words) ([]act, error) {
 }
 
 func originVerb(_ *stage, w words) ([]act, error) {
-	return single(does(RegisterOrigin{Origin: w["name"], Node: w["node"]}, func(OriginRegistered) string { return "ok" }), nil)
+	return single(does(RegisterOrigin{Origin: w["name"], Node: w["node"]}, func(Ack) string { return "ok" }), nil)
 }
 
 func nodeVerb(_ *stage, w words) ([]act, error) {
@@ -544,7 +544,7 @@ func putVerb(s *stage, w words) ([]act, error) {
 }
 
 func deleteVerb(_ *stage, w words) ([]act, error) {
-	return single(does(DeleteObject{Bucket: "photos", Key: w["key"]}, func(ObjectDeleted) string { return "ok" }), nil)
+	return single(does(DeleteObject{Bucket: "photos", Key: w["key"]}, func(Ack) string { return "ok" }), nil)
 }
 
 func confirmVerb(_ *stage, w words) ([]act, error) {

@@ -42,9 +42,7 @@ var (
 	users   = store.NewTable[User]("users")
 	devices = store.NewTable[string]("devices") // device hash → user id
 
-	usersByPlan = store.NewIndex(users, "users_by_plan", func(_ store.Key, u User) []store.Key {
-		return []store.Key{store.Str(u.Plan)}
-	})
+	usersByPlan = indexBy(users, "users_by_plan", func(u User) store.Key { return store.Str(u.Plan) })
 )
 
 // plan gives the limits of the user's plan as they are now.

@@ -15,8 +15,9 @@ type View struct {
 }
 
 // View opens a view of what has been applied.
-func (m *Machine) View() *View {
-	v := m.store.View()
+func (m *Machine) View() *View { return viewOf(m.store.View()) }
+
+func viewOf(v *store.View) *View {
 	mt, _ := metaCache.Get(v, metaKey)
 	return &View{View: v, meta: mt}
 }
@@ -179,7 +180,7 @@ func (v *View) Staged(bucket, key string, fence uint64) (Object, bool) {
 
 // Objects gives all that refers to a blob: what is published or staged, and the
 // parts of uploads that are not completed. What came in several parts is given
-// as that many objects, each with the blob, size and hash of its part.
+// as that many objects, each with the blob, size and hash of its part. A blob that it leaves out is collected.
 func (v *View) Objects() iter.Seq[Object] {
 	return func(yield func(Object) bool) {
 		for _, t := range []*store.Table[Object]{objects, staged} {
@@ -300,6 +301,11 @@ func keyOrAll(name string) store.Key {
 		return ""
 	}
 	return store.Str(name)
+}
+
+// indexBy declares an index in which every row has one key.
+func indexBy[V any](t *store.Table[V], name string, key func(V) store.Key) *store.Index[V] {
+	return store.NewIndex(t, name, func(_ store.Key, v V) []store.Key { return []store.Key{key(v)} })
 }
 
 // anyTable is a table, whatever its rows are.

@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +46,7 @@ const (
 
 func (s Settings) webhookFlaws(f *flaws, level uint64) {
 	f.atMost(len(s.Webhooks), maxWebhooks, "webhooks")
-	for _, name := range slices.Sorted(maps.Keys(s.Webhooks)) {
+	for _, name := range sorted(s.Webhooks) {
 		s.Webhooks[name].flaws(f, name, level)
 	}
 }
@@ -90,7 +89,7 @@ func saneURL(text string) bool {
 
 // unsigned refuses a webhook of whose secrets one is not there: it could not be sent.
 func unsigned(r store.Reader, s Settings) *Refusal {
-	for _, name := range slices.Sorted(maps.Keys(s.Webhooks)) {
+	for _, name := range sorted(s.Webhooks) {
 		for i, secret := range s.Webhooks[name].Secrets {
 			if !secrets.Has(r, secretKey(UseNamed, secret)) {
 				return invalid(fmt.Sprintf("webhooks.%s.secrets[%d]", name, i), "there is no secret %s: `stoker secret put %s` puts it", secret, secret)
@@ -159,9 +158,7 @@ var (
 	hooks      = store.NewTable[Hook]("hooks")          // by name
 	deliveries = store.NewTable[Delivery]("deliveries") // (hook, index, ordinal)
 
-	deliveriesByState = store.NewIndex(deliveries, "deliveries_by_state", func(_ store.Key, d Delivery) []store.Key {
-		return []store.Key{store.Str(d.Hook).Str(string(d.State))}
-	})
+	deliveriesByState = indexBy(deliveries, "deliveries_by_state", func(d Delivery) store.Key { return store.Str(d.Hook).Str(string(d.State)) })
 )
 
 func (d Delivery) mark() Mark     { return Mark{Index: d.Index, Ordinal: d.Ordinal} }
@@ -194,13 +191,10 @@ const (
 // which is here and now, and takes away those that are in them no more.
 func hooksAsDeployed(tx *Tx) {
 	want := tx.current().Webhooks
-	for _, h := range hooks.Scan(tx, "") {
+	for k, h := range hooks.Scan(tx, "") {
 		if _, stays := want[h.Name]; !stays {
 			forgetHook(tx, h)
-		}
-	}
-	for k, h := range hooks.Scan(tx, "") {
-		if h.Gone {
+		} else if h.Gone {
 			h.Gone, tx.changes.Hooks = false, true
 			hooks.Put(tx.Tx, k, h)
 		}
@@ -209,7 +203,7 @@ func hooksAsDeployed(tx *Tx) {
 	if !tx.telling { // the feed begins behind this entry
 		here.Ordinal = lastOrdinal
 	}
-	for _, name := range slices.Sorted(maps.Keys(want)) {
+	for _, name := range sorted(want) {
 		if k := store.Str(name); !hooks.Has(tx, k) {
 			hooks.Put(tx.Tx, k, Hook{Name: name, Turn: tx.m.Index, At: here})
 		}
@@ -435,13 +429,7 @@ func (h *Hook) failed(tx *Tx, d Delivery, status int, said string, after int64) 
 // hookOff is the wait after so many attempts: 5 s, twice as long each time, an hour
 // at most.
 func hookOff(attempts int) int64 {
-	wait := leastHookOff
-	for range attempts - 1 {
-		if wait *= 2; wait >= mostHookOff {
-			return mostHookOff
-		}
-	}
-	return wait
+	return min(leastHookOff<<min(max(attempts-1, 0), 20), mostHookOff)
 }
 
 // giveUp lists a delivery for whoever wants to have it sent again. Of too many the
@@ -540,11 +528,6 @@ func (v *View) Deliveries(hook string, state DeliveryState, after Mark) iter.Seq
 		from = deliveriesByState.Pos(prefix, from)
 	}
 	return only(deliveriesByState.ScanAfter(v, prefix, from))
-}
-
-// Delivery finds one.
-func (v *View) Delivery(hook string, m Mark) (Delivery, bool) {
-	return deliveries.Get(v, deliveryKey(hook, m))
 }
 
 // aheadLook is how many changes are looked at to count what is ahead.

@@ -156,10 +156,7 @@ func (c ExpireLeases) rows(v outlook) (n int) {
 func (c SetPlan) rows(v outlook) int {
 	u, _ := accountOf(v, c.User)
 	s, _ := shares.Get(v, store.Str(u.ID))
-	n := 0
-	for _, ready := range s.Waiting {
-		n += ready
-	}
+	n := sumOf(s.Waiting)
 	if v.Level() >= 4 {
 		return min(n, relabelBatch)
 	}
@@ -176,7 +173,7 @@ func (c MendPayment) rows(v outlook) int {
 }
 
 func (c PurgeQueue) rows(v outlook) (n int) {
-	for _, id := range c.jobs(v, c.Limit) {
+	for _, id := range c.jobs(v, &v.meta, c.Limit) {
 		if n += fewRows + closedBy(v, id); v.Level() >= 4 && n >= stepRows {
 			return n
 		}

@@ -168,10 +168,7 @@ type CloseSession struct {
 	Session string `cbor:"2,keyasint"`
 }
 
-// SessionClosed answers CloseSession.
-type SessionClosed struct{}
-
-func (c CloseSession) apply(tx *Tx) (SessionClosed, error) {
+func (c CloseSession) apply(tx *Tx) (Ack, error) {
 	w, ok := workers.Get(tx, store.Str(c.Worker))
 	if ok && c.Session != "" && w.Session == c.Session && w.Left == 0 {
 		w.Left, w.SeenAt = tx.wall(), tx.now()
@@ -179,7 +176,7 @@ func (c CloseSession) apply(tx *Tx) (SessionClosed, error) {
 		tx.say(note{Kind: noteState, Of: w.ID, Text: "gone"})
 		tx.changes.worker(w.ID)
 	}
-	return SessionClosed{}, nil
+	return Ack{}, nil
 }
 
 // SetWorker is the operator's word on a worker.
@@ -210,9 +207,7 @@ func (c SetWorker) apply(tx *Tx) (Worker, error) {
 
 // setState changes the state; the caller writes the row. until 0: for good.
 func setState(tx *Tx, w *Worker, s WorkerState, why Text, until int64) {
-	if w.Until != 0 {
-		clearTimer(tx, w.Until, quarantineOver, store.Str(w.ID))
-	}
+	clearTimer(tx, w.Until, quarantineOver, store.Str(w.ID))
 	w.State, w.Why, w.Until = s, why, until
 	if until != 0 {
 		setTimer(tx, until, quarantineOver, store.Str(w.ID))
@@ -228,15 +223,12 @@ func setState(tx *Tx, w *Worker, s WorkerState, why Text, until int64) {
 // faulty counts a fault against a worker; three in a row put it into quarantine,
 // unless more than half of the fleet trips: then it is not the worker's fault.
 func faulty(tx *Tx, id string, cause Cause) {
-	w, ok := workers.Get(tx, store.Str(id))
-	if !ok {
-		return
-	}
-	w.Faults++
-	if w.State == WorkerActive && w.Faults >= faultsInRow && !fleetTrips(tx, id) {
-		setState(tx, &w, WorkerQuarantined, tx.text("%d faults in a row, the last: %s", w.Faults, cause), tx.now()+quarantineTime)
-	}
-	putWorker(tx, w)
+	changeWorker(tx, id, func(w *Worker) {
+		w.Faults++
+		if w.State == WorkerActive && w.Faults >= faultsInRow && !fleetTrips(tx, id) {
+			setState(tx, w, WorkerQuarantined, tx.text("%d faults in a row, the last: %s", w.Faults, cause), tx.now()+quarantineTime)
+		}
+	})
 }
 
 // fleetTrips says whether with this worker more than half of those that were
@@ -319,9 +311,7 @@ func forgetWorker(tx *Tx, ref store.Key) {
 		setTimer(tx, tx.now()+workerLife, workerSilent, ref)
 		return
 	}
-	if w.Until != 0 {
-		clearTimer(tx, w.Until, quarantineOver, ref)
-	}
+	clearTimer(tx, w.Until, quarantineOver, ref)
 	workers.Delete(tx.Tx, ref)
 	tx.say(note{Kind: noteState, Of: w.ID, Text: "gone", Why: tx.text("nobody has heard of it for a day")})
 }

@@ -48,9 +48,9 @@ func NameBlob(bucket, key, upload string) Blob {
 
 // BlobOf names the file of a record. A record that is a copy shares the file of
 // the key that its bytes were uploaded under.
-func BlobOf(o fsm.Object) Blob { return blobOf(o.Files()[0]) }
-
-func blobOf(f fsm.File) Blob { return NameBlob(f.Bucket, f.Key, f.Upload) }
+func BlobOf(o fsm.Object) Blob {
+	return NameBlob(o.Bucket, cmp.Or(o.File, o.Key), o.Pieces()[0].Upload)
+}
 
 // ParseBlob takes a name from another node; it trusts it no more than a
 // client's, since it becomes a path.
@@ -186,12 +186,6 @@ func syncDir(dir string) error { return full(store.SyncDir(dir)) }
 // errExists is returned by Draft.Commit when the name is taken.
 var errExists = errors.New("objects: a blob of this name exists")
 
-// Sums is what is known of a body once it is all there.
-type Sums struct {
-	Size   int64
-	SHA256 [sha256.Size]byte
-}
-
 // Draft is an upload being written: Write…, Seal, Commit, and Close in any
 // case. One goroutine writes; any number of followers read behind it.
 type Draft struct {
@@ -204,7 +198,7 @@ type Draft struct {
 	moved sync.Cond // size grew, or the draft was sealed or closed
 	size  int64
 	state draftState
-	sums  Sums
+	sum   []byte // once it is sealed
 }
 
 type draftState int
@@ -259,18 +253,14 @@ func (w *Draft) Write(p []byte) (int, error) {
 	return n, full(err)
 }
 
-// Sums of what was written until now.
-func (w *Draft) Sums() Sums {
-	s := Sums{Size: w.size}
-	w.sha256.Sum(s.SHA256[:0])
-	return s
-}
+// Sum is the SHA-256 of what was written until now.
+func (w *Draft) Sum() []byte { return w.sha256.Sum(nil) }
 
 // Seal says that all is written and that it is what the client meant: only now
 // can a follower reach its end, and so a copy on another node become a blob.
 func (w *Draft) Seal() {
 	w.mu.Lock()
-	w.state, w.sums = sealed, w.Sums()
+	w.state, w.sum = sealed, w.Sum()
 	w.mu.Unlock()
 	w.moved.Broadcast()
 }
@@ -353,7 +343,7 @@ func (f *follower) Read(p []byte) (int, error) {
 		f.at += int64(n)
 		return n, err
 	}
-	n := copy(p, w.sums.SHA256[f.at-size:])
+	n := copy(p, w.sum[f.at-size:])
 	f.at += int64(n)
 	if n == 0 && len(p) > 0 {
 		return 0, io.EOF
@@ -471,13 +461,11 @@ func Sniff(head io.Reader) (Sight, error) {
 		kind, _, _ = strings.Cut(http.DetectContentType(magic), ";")
 	}
 	var shape image.Config
-	strict := false // whether a header that cannot be read is a flaw; workers read more than is known here
+	strict := kind == "image/jpeg" || kind == "image/png" // whether a header that cannot be read is a flaw; workers read more than is known here
 	switch kind {
 	case "image/jpeg":
-		strict = true
 		shape, err = jpeg.DecodeConfig(r)
 	case "image/png":
-		strict = true
 		shape, err = png.DecodeConfig(r)
 	case "image/webp":
 		shape, err = webp.DecodeConfig(r)

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -261,7 +262,7 @@ func (s blobServer) take(b Blob, r *http.Request) error {
 	if _, err := io.ReadFull(r.Body, trailer[:]); err != nil {
 		return fail(IncompleteBody, "the copy has no hash behind it: %v", err)
 	}
-	if w.Sums().SHA256 != trailer {
+	if !bytes.Equal(w.Sum(), trailer[:]) {
 		return fail(BadDigest, "the copy is not what was sent")
 	}
 	w.Seal()
@@ -422,7 +423,7 @@ func (t *tender) copyFrom(ctx context.Context, member string, o, f fsm.Object, b
 	if err := copyExactly(w, paced{ctx, r, t.pull}, f.Size); err != nil {
 		return cmp.Or(ctx.Err(), errors.Join(append(r.errs, err)...))
 	}
-	if sums := w.Sums(); string(sums.SHA256[:]) != string(f.SHA256) {
+	if !bytes.Equal(w.Sum(), f.SHA256) {
 		return fmt.Errorf("%w: %s on %s", errDamaged, b, member)
 	}
 	if err := w.Commit(b); err != nil && !errors.Is(err, errExists) {
@@ -476,7 +477,6 @@ func (t *tender) found(ref fsm.ObjectRef) {
 // is not in the record may have a copy by now.
 func (p *peers) holders(b Blob, o fsm.Object) []string {
 	others := p.others()
-	recorded := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return !slices.Contains(o.Nodes, m) })
-	rest := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return slices.Contains(recorded, m) })
-	return append(p.order(b, recorded), p.order(b, rest)...)
+	recorded := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return !o.Holds(m) })
+	return append(p.order(b, recorded), p.order(b, slices.DeleteFunc(slices.Clone(others), o.Holds))...)
 }

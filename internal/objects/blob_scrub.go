@@ -107,8 +107,8 @@ func (t *tender) scrubStep(ctx context.Context, s *Scrubbing, limit *rate.Limite
 
 // reread verifies the files of a record that are here, has damaged ones replaced, and counts both in s.
 func (t *tender) reread(ctx context.Context, o fsm.Object, limit *rate.Limiter, s *Scrubbing) {
-	for _, f := range o.Files() {
-		b := blobOf(f)
+	for _, f := range o.Pieces() {
+		b := BlobOf(f)
 		file, n, err := t.store.disk.Open(b)
 		if err == nil {
 			n, err = verify(paced{ctx, file, limit}, f.SHA256)
@@ -178,8 +178,8 @@ func (t *tender) collect(ctx context.Context) {
 	// Sixteen bytes a file instead of a name's hundred; two that are taken for one
 	// only spare a file.
 	referred := map[uint64]struct{}{}
-	for f := range v.Files() {
-		referred[maphash.String(seed, string(blobOf(f)))] = struct{}{}
+	for f := range v.Objects() {
+		referred[maphash.String(seed, string(BlobOf(f)))] = struct{}{}
 	}
 	v.Close()
 	var blobs, bytes int64

@@ -31,8 +31,8 @@ func openDisk(t testing.TB) *Disk {
 	return d
 }
 
-// write stores a whole body and gives its sums.
-func write(t testing.TB, d *Disk, b Blob, body string) Sums {
+// write stores a whole body and gives its SHA-256.
+func write(t testing.TB, d *Disk, b Blob, body string) [32]byte {
 	t.Helper()
 	w, err := d.Create(int64(len(body)), 1<<20)
 	if err != nil {
@@ -42,7 +42,7 @@ func write(t testing.TB, d *Disk, b Blob, body string) Sums {
 	if _, err := io.WriteString(w, body); err != nil {
 		t.Fatal(err)
 	}
-	sums := w.Sums()
+	sums := [32]byte(w.Sum())
 	if err := w.Commit(b); err != nil {
 		t.Fatal(err)
 	}
@@ -85,8 +85,8 @@ func TestDisk_WriteReadRemove(t *testing.T) {
 	b := NameBlob("photos", "../../etc/passwd", "u1")
 	sums := write(t, d, b, "hello")
 	sha := sha256.Sum256([]byte("hello"))
-	if want := (Sums{5, sha}); sums != want {
-		t.Errorf("sums %+v, want %+v", sums, want)
+	if sums != sha {
+		t.Errorf("SHA-256 %x, want %x", sums, sha)
 	}
 	if got := read(t, d, b); got != "hello" {
 		t.Errorf("read %q", got)
@@ -227,7 +227,7 @@ func TestDisk_FlatMemory(t *testing.T) {
 	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, source, make([]byte, 64<<10)); err != nil {
 		t.Fatal(err)
 	}
-	sums := w.Sums()
+	sums := [32]byte(w.Sum())
 	b := NameBlob("photos", "big", "u1")
 	if err := w.Commit(b); err != nil {
 		t.Fatal(err)
@@ -241,7 +241,7 @@ func TestDisk_FlatMemory(t *testing.T) {
 	}
 	defer f.Close()
 	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil || n != size || [32]byte(h.Sum(nil)) != sums.SHA256 {
+	if _, err := io.Copy(h, f); err != nil || n != size || [32]byte(h.Sum(nil)) != sums {
 		t.Errorf("read back %d bytes, %v", n, err)
 	}
 }

@@ -24,7 +24,7 @@
 // byte; [Store.Open] reads over the files, each from wherever it is, and a range
 // opens only those that it touches. A copy is a record that names another's files.
 // Nodes pull and say of the record as a whole that they have it. Whatever walks
-// blobs asks [fsm.View.Files], which gives every file of every record, and those
+// blobs asks [fsm.View.Objects], which gives every file of every record, and those
 // of uploads that are not completed.
 //
 // # The life of a blob

@@ -21,10 +21,8 @@ func CheckBucket(name string) error {
 		if label == "" || label[0] == '-' || label[len(label)-1] == '-' {
 			return fail(InvalidBucketName, "a bucket name's parts begin and end with a letter or a digit")
 		}
-		for _, c := range []byte(label) {
-			if c != '-' && (c < '0' || c > '9') && (c < 'a' || c > 'z') {
-				return fail(InvalidBucketName, "a bucket name has only lower-case letters, digits, '-' and '.'")
-			}
+		if !only(label, "abcdefghijklmnopqrstuvwxyz0123456789-") {
+			return fail(InvalidBucketName, "a bucket name has only lower-case letters, digits, '-' and '.'")
 		}
 	}
 	return nil

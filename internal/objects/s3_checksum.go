@@ -152,11 +152,7 @@ func joinCRC(algorithm string, one, two []byte, size int64) []byte {
 
 // attributes says what an object is, to those who want more than HEAD says.
 func (c *call) attributes() error {
-	most, err := c.count("x-amz-max-parts", maxKeys)
-	if err != nil {
-		return err
-	}
-	after, err := c.count("x-amz-part-number-marker", 0)
+	most, after, err := c.partsPage(amz)
 	if err != nil {
 		return err
 	}

@@ -73,13 +73,7 @@ func (c *call) form() error {
 	fields["bucket"], fields["key"] = bucket, strings.ReplaceAll(named, "${filename}", file.FileName())
 	c.bucket, c.key = bucket, fields["key"]
 	least, most, err := p.allows(fields, named)
-	if err != nil {
-		return err
-	}
-	if err := CheckKey(c.key); err != nil {
-		return err
-	}
-	if err := c.may(toWrite, c.key); err != nil {
+	if err := cmp.Or(err, CheckKey(c.key), c.may(toWrite, c.key)); err != nil {
 		return err
 	}
 	if err := c.formHeaders(fields); err != nil {
@@ -142,9 +136,14 @@ func (c *call) formPolicy(fields map[string]string) (p policy, err error) {
 	if err := a.setScope(fields["x-amz-credential"], fields["x-amz-date"]); err != nil {
 		return p, err
 	}
-	if c.claim, err = c.store.verifier.verifyText(a, fields["policy"], fields["x-amz-signature"]); err != nil {
+	key, err := c.store.verifier.keyOf(&a, nil)
+	if err != nil {
 		return p, err
 	}
+	if !hmac.Equal([]byte(hex.EncodeToString(mac(key, fields["policy"]))), []byte(fields["x-amz-signature"])) {
+		return p, errMismatch
+	}
+	c.claim = a.Claim
 	raw, err := base64.StdEncoding.DecodeString(fields["policy"])
 	if err == nil {
 		err = json.Unmarshal(raw, &p)
@@ -160,18 +159,6 @@ func (c *call) formPolicy(fields map[string]string) (p policy, err error) {
 		return p, fail(AccessDenied, "the policy has expired")
 	}
 	return p, nil
-}
-
-// verifyText checks a signature over a text instead of a request.
-func (v *Verifier) verifyText(a attempt, text, signature string) (Claim, error) {
-	key, err := v.keyOf(&a, nil)
-	if err != nil {
-		return Claim{}, err
-	}
-	if !hmac.Equal([]byte(hex.EncodeToString(mac(key, text))), []byte(signature)) {
-		return Claim{}, errMismatch
-	}
-	return a.Claim, nil
 }
 
 // formFree are fields of which a policy need not speak.

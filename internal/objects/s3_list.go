@@ -106,7 +106,8 @@ func (c *call) query(most, marker string) (q fsm.ListQuery, err error) {
 		return q, fail(KeyTooLong, "a prefix has at most %d bytes", maxKey)
 	}
 	q.Skip = q.EndsWithPrefix(q.After)
-	q.Max, err = c.atMost(most, maxKeys)
+	q.Max, err = c.count(most, maxKeys)
+	q.Max = min(q.Max, maxKeys) // as in S3, more is no error
 	return q, err
 }
 

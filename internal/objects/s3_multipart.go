@@ -201,15 +201,19 @@ func (c *call) abortUpload() error {
 	return nil
 }
 
+// partsPage reads how many parts a client asks for, and after which. prefix begins the names of both.
+func (c *call) partsPage(prefix string) (most, after int, err error) {
+	most, badMost := c.count(prefix+"max-parts", maxKeys)
+	after, err = c.count(prefix+"part-number-marker", 0)
+	return most, after, cmp.Or(badMost, err)
+}
+
 func (c *call) listParts() error {
-	most, err := c.atMost("max-parts", maxKeys)
+	most, after, err := c.partsPage("")
 	if err != nil {
 		return err
 	}
-	after, err := c.count("part-number-marker", 0)
-	if err != nil {
-		return err
-	}
+	most = min(most, maxKeys)
 	v, encode, err := c.listing()
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package objects
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -125,7 +126,6 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	if err != nil {
 		return none, err
 	}
-	sums := w.Sums()
 	// The bytes come back from the page cache, so that an upload under way holds no more memory for this.
 	seen, err := Sniff(io.NewSectionReader(w.file, 0, w.size))
 	if err != nil {
@@ -137,7 +137,7 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		s.withdraw(*o, b)
 		return none, err
 	}
-	o.SHA256, o.MD5 = sums.SHA256[:], etag
+	o.SHA256, o.MD5 = w.sum, etag
 	answer, err := record()
 	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, new(*fsm.Refusal)) {
 		s.withdraw(*o, b)
@@ -159,19 +159,13 @@ func (s *Store) admit(ctx context.Context, o fsm.Object, demand *fsm.Condition) 
 	if limit := v.MaxUpload(o.Key); o.Size > limit {
 		return tooLarge(limit)
 	}
-	if err := v.MayPut(o); err != nil {
-		return err
-	}
-	return v.MayReplace(demand, o.Bucket, o.Key)
+	return cmp.Or(v.MayPut(o), v.MayReplace(demand, o.Bucket, o.Key))
 }
 
 // settle makes both copies durable; they are synced at the same time.
 func (s *Store) settle(w *Draft, b Blob, o *fsm.Object, second *delivery) error {
-	if err := w.Commit(b); err != nil {
+	if err := w.Commit(b); err != nil || second == nil {
 		return err
-	}
-	if second == nil {
-		return nil
 	}
 	member, err := second.wait()
 	if err != nil {

@@ -521,12 +521,6 @@ func (c *call) document(limit int64, doc any) error {
 	return nil
 }
 
-// atMost reads a parameter that bounds an answer, as S3 does: more than most is most.
-func (c *call) atMost(name string, most int) (int, error) {
-	n, err := c.count(name, most)
-	return min(n, most), err
-}
-
 // count reads a parameter, or a header of S3, that is a number.
 func (c *call) count(name string, otherwise int) (int, error) {
 	text, bits := c.param(name), 32
@@ -616,12 +610,11 @@ func (e *Error) Status() int { return status[e.Code] }
 // XML is the document S3 clients expect as an error's body.
 func (e *Error) XML(resource, requestID string) []byte {
 	doc := struct {
-		XMLName   xml.Name `xml:"Error"`
-		Code      Code
-		Message   string
+		XMLName xml.Name `xml:"Error"`
+		*Error
 		Resource  string
 		RequestID string `xml:"RequestId"`
-	}{Code: e.Code, Message: e.Message, Resource: resource, RequestID: requestID}
+	}{Error: e, Resource: resource, RequestID: requestID}
 	body, err := xml.Marshal(doc)
 	if err != nil {
 		panic(fmt.Sprintf("objects: a struct of strings did not marshal: %v", err))

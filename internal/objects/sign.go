@@ -496,7 +496,7 @@ func signingKey(secret string, s scope) []byte {
 }
 
 // keyring remembers signing keys: deriving one costs as much as a whole
-// verification. The zero value is ready, nil remembers nothing. Only scopes that passed the date and
+// verification. The zero value is ready. Only scopes that passed the date and
 // region checks, of secrets that exist, get here, so a stranger cannot fill it.
 type keyring struct {
 	mu   sync.Mutex
@@ -512,9 +512,6 @@ type ringKey struct {
 const ringLimit = 256
 
 func (r *keyring) key(secret string, s scope) []byte {
-	if r == nil {
-		return signingKey(secret, s)
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if k, ok := r.keys[ringKey{secret, s}]; ok {

@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -32,7 +33,7 @@ type Presigner struct {
 	Secret    string
 	Region    string // "" is "auto"
 
-	ring *keyring // nil remembers nothing
+	ring *keyring
 }
 
 // Signer signs for one moment, one bucket and one way to reach it: an answer has a URL or two for each picture.
@@ -61,12 +62,8 @@ func (p *Presigner) signer(base, bucket string, at time.Time) (*Signer, error) {
 	if err := CheckBucket(bucket); err != nil {
 		return nil, err
 	}
-	region := p.Region
-	if region == "" {
-		region = defaultRegion
-	}
 	stamp := at.UTC().Format(stampFormat)
-	s := scope{day: stamp[:8], region: region}
+	s := scope{day: stamp[:8], region: cmp.Or(p.Region, defaultRegion)}
 	credential := escape(p.AccessKey+"/"+s.String(), false)
 	key := p.ring.key(p.Secret, s)
 	return &Signer{

@@ -12,7 +12,9 @@ import (
 
 const photo = "inputs/u_1/j_1/0.jpg"
 
-func presigner() *Presigner { return &Presigner{AccessKey: awsKey, Secret: awsSecret} }
+func presigner() *Presigner {
+	return &Presigner{AccessKey: awsKey, Secret: awsSecret, ring: new(keyring)}
+}
 
 // request makes the Request that an HTTP client sends for a URL.
 func request(t testing.TB, method, signed string) Request {

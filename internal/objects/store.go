@@ -193,10 +193,8 @@ func (s *Store) keyAt(ctx context.Context, c node.Consistency, accessKey string)
 		}
 		return unseal(k, node.KeyPurpose(k.ID), Scope{Read: k.Key.Reads(), Write: k.Key.Writes(), Prefix: k.Key.Prefix, name: k.Key.Name})
 	}
-	for _, k := range v.Secrets(fsm.UseObject) {
-		if k.ID == accessKey {
-			return unseal(k, fsm.UseObject, Scope{Read: true, Write: true, ours: true})
-		}
+	if k, ok := v.SecretOf(fsm.UseObject, accessKey); ok {
+		return unseal(k, fsm.UseObject, Scope{Read: true, Write: true, ours: true})
 	}
 	// A worker's token is both parts of a key: only its hash is known here, so that it has to come along.
 	if t, ok := v.Token(sha256.Sum256([]byte(accessKey))); ok && t.Kind == fsm.WorkerToken && !t.Expired(s.cfg.Now()) {
@@ -272,8 +270,8 @@ func (s *Store) seats() []string { return append(s.others(), s.node.ID()) }
 // aside: it never was this record's, or is no more.
 func (s *Store) holds(o fsm.Object) bool {
 	all := true
-	for _, f := range o.Files() {
-		b := blobOf(f)
+	for _, f := range o.Pieces() {
+		b := BlobOf(f)
 		if s.disk.Has(b, f.Size) {
 			continue
 		}
