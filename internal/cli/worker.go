@@ -217,7 +217,7 @@ func edit(input []byte, item *client.Item) (output, preview []byte, err error) {
 	for name, c := range item.Concepts {
 		concepts[name] = picture.Action{Action: c.Action, Value: c.Value}
 	}
-	made, _, err := picture.Edit(img, item.Preset, concepts, item.Protect)
+	made, err := picture.Edit(img, item.Preset, concepts, item.Protect)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 
@@ -21,17 +20,6 @@ import (
 //	texture  value: wood, marble, linen or concrete, drawn in the light of what was there
 //	remove   no value is looked at; the region is filled from what surrounds it
 type Action struct{ Action, Value string }
-
-// Region reports what became of one concept.
-type Region struct {
-	Concept   string
-	Action    string // empty where only protected
-	Protected bool
-	Pixels    int // 0: the concept was not found in this picture
-}
-
-// Report lists the rule's concepts and then the protected ones, both sorted by name.
-type Report []Region
 
 // edit looks at the whole picture once, and returns what is called for each pixel of its region.
 type edit func(work *canvas) shader
@@ -47,26 +35,26 @@ type canvas struct {
 
 // Edit returns a copy of img with the rule's concepts changed; img stays as it is. A concept that is both in the rule
 // and protected is protected. An unknown preset, concept, action or value is *BadInput, found before any work is done.
-func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []string) (*image.RGBA, Report, error) {
+func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []string) (*image.RGBA, error) {
 	list, known, err := conceptsOf(preset)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	wanted := slices.Sorted(maps.Keys(concepts))
 	shielded := slices.Compact(slices.Sorted(slices.Values(protect)))
 	edits := make(map[string]edit)
 	for _, name := range slices.Concat(wanted, shielded) {
 		if !slices.Contains(known, name) {
-			return nil, nil, refuse("unknown concept %q: preset %s has %s", name, preset, strings.Join(known, ", "))
+			return nil, refuse("unknown concept %q: preset %s has %s", name, preset, strings.Join(known, ", "))
 		}
 		if a, ok := concepts[name]; ok {
 			if edits[name], err = parse(a); err != nil {
-				return nil, nil, err
+				return nil, err
 			}
 		}
 	}
 	if img.Rect.Empty() {
-		return nil, nil, refuse("the picture has no pixels")
+		return nil, refuse("the picture has no pixels")
 	}
 
 	found := findRegions(img, list, wanted, shielded)
@@ -74,22 +62,13 @@ func Edit(img *image.RGBA, preset string, concepts map[string]Action, protect []
 	out := image.NewRGBA(image.Rect(0, 0, img.Rect.Dx(), img.Rect.Dy()))
 	draw.Draw(out, out.Rect, img, img.Rect.Min, draw.Src)
 	areas := measure(img, mask, len(list))
-	var report Report
-	for i, name := range found.names {
-		_, named := concepts[name]
-		guarded := slices.Contains(shielded, name)
-		if !named && !guarded {
-			continue
+	for i, h := range list {
+		if change := edits[h.concept]; change != nil && !slices.Contains(shielded, h.concept) && areas[i].pixels > 0 {
+			work := &canvas{regions: found, concept: uint8(i), mean: areas[i].mean()}
+			apply(change(work), mask, work.concept, img, out)
 		}
-		report = append(report, Region{Concept: name, Action: concepts[name].Action, Protected: guarded, Pixels: int(areas[i].pixels)})
-		if guarded || areas[i].pixels == 0 {
-			continue
-		}
-		work := &canvas{regions: found, concept: uint8(i), mean: areas[i].mean()}
-		apply(edits[name](work), mask, work.concept, img, out)
 	}
-	sort.SliceStable(report, func(i, j int) bool { return report[i].Concept < report[j].Concept })
-	return out, report, nil
+	return out, nil
 }
 
 func parse(a Action) (edit, error) {

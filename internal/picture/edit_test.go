@@ -21,7 +21,7 @@ var rule = map[string]Action{
 func TestEdit_ProtectedPixelsStayBitByBit(t *testing.T) {
 	img := Room(1, 800, 600)
 	protect := []string{"Ceiling", "Floor", "Door"}
-	out, report, err := Edit(img, "interior", rule, protect)
+	out, err := Edit(img, "interior", rule, protect)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestEdit_ProtectedPixelsStayBitByBit(t *testing.T) {
 	found := findRegions(img, list, []string{"Door", "Floor", "Light", "Wall", "Window"}, protect)
 	changed, held := map[string]int{}, map[string]int{}
 	for i, c := range found.mask(img) {
-		name := found.names[c]
+		name := list[c].concept
 		held[name]++
 		if !bytes.Equal(img.Pix[4*i:4*i+4], out.Pix[4*i:4*i+4]) {
 			changed[name]++
@@ -40,14 +40,8 @@ func TestEdit_ProtectedPixelsStayBitByBit(t *testing.T) {
 		protected := strings.Contains(strings.Join(protect, " "), name)
 		if may := named && !protected; !may && changed[name] > 0 {
 			t.Errorf("%d pixels of %s changed, which nobody asked for", changed[name], name)
-		}
-	}
-	for _, r := range report {
-		if r.Pixels != held[r.Concept] {
-			t.Errorf("report says %d pixels for %s, the mask has %d", r.Pixels, r.Concept, held[r.Concept])
-		}
-		if !r.Protected && r.Pixels > 0 && changed[r.Concept] < r.Pixels/2 {
-			t.Errorf("only %d of %d pixels of %s changed", changed[r.Concept], r.Pixels, r.Concept)
+		} else if may && changed[name] < held[name]/2 {
+			t.Errorf("only %d of %d pixels of %s changed", changed[name], held[name], name)
 		}
 	}
 	if held["Ceiling"] == 0 || held["Floor"] == 0 || changed["Wall"] == 0 {
@@ -58,7 +52,7 @@ func TestEdit_ProtectedPixelsStayBitByBit(t *testing.T) {
 func TestEdit_RecolorMovesTheHue(t *testing.T) {
 	img := Room(0, 800, 600)
 	for _, value := range []string{"#c02020", "20c020", "#22f", "teal", "Goldenrod"} {
-		out, report, err := Edit(img, "interior", map[string]Action{"Wall": {"recolor", value}}, nil)
+		out, err := Edit(img, "interior", map[string]Action{"Wall": {"recolor", value}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +66,7 @@ func TestEdit_RecolorMovesTheHue(t *testing.T) {
 			}
 		}
 		if n < 0.1*800*600 {
-			t.Fatalf("%s: only %.0f pixels changed; %v", value, n, report)
+			t.Fatalf("%s: only %.0f pixels changed", value, n)
 		}
 		got := hue(sum.times(1 / n))
 		if d := math.Abs(math.Remainder(got-hue(want), 360)); d > 15 {
@@ -90,11 +84,11 @@ func hue(c rgb) float64 {
 func TestEdit_IsDeterministicAndLeavesTheInput(t *testing.T) {
 	img := Room(7, 640, 480)
 	before := bytes.Clone(img.Pix)
-	first, _, err := Edit(img, "interior", rule, []string{"Ceiling", "Grout"})
+	first, err := Edit(img, "interior", rule, []string{"Ceiling", "Grout"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, _, err := Edit(img, "interior", rule, []string{"Grout", "Ceiling", "Grout"})
+	second, err := Edit(img, "interior", rule, []string{"Grout", "Ceiling", "Grout"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +105,7 @@ func TestEdit_EveryConceptChangesSomething(t *testing.T) {
 	for _, preset := range Presets() {
 		_, names, _ := conceptsOf(preset)
 		for _, name := range names {
-			out, _, err := Edit(img, preset, map[string]Action{name: {"recolor", "#ff00ff"}}, nil)
+			out, err := Edit(img, preset, map[string]Action{name: {"recolor", "#ff00ff"}}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -126,7 +120,7 @@ func TestEdit_OddSizes(t *testing.T) {
 	for _, size := range []image.Point{{1, 1}, {2, 1}, {1, 3}, {5000, 1}, {1, 5000}, {3000, 7}, {193, 191}} {
 		img := Room(3, size.X, size.Y)
 		for _, a := range []Action{{"recolor", "red"}, {"tone", "30"}, {"texture", "marble"}, {"texture", "linen"}, {"texture", "concrete"}, {"remove", ""}} {
-			out, _, err := Edit(img, "interior", map[string]Action{"Wall": a, "Floor": a}, []string{"Grout"})
+			out, err := Edit(img, "interior", map[string]Action{"Wall": a, "Floor": a}, []string{"Grout"})
 			if err != nil {
 				t.Fatalf("%v %v: %v", size, a, err)
 			}
@@ -143,7 +137,7 @@ func TestEdit_UniformPicture(t *testing.T) {
 		img.Pix[i] = 255
 	}
 	img.SetRGBA(3, 3, color.RGBA{0, 0, 0, 255})
-	if _, _, err := Edit(img, "seller", map[string]Action{"Body": {"remove", ""}}, nil); err != nil {
+	if _, err := Edit(img, "seller", map[string]Action{"Body": {"remove", ""}}, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -172,7 +166,7 @@ func TestEdit_Refusals(t *testing.T) {
 		if c.protect != "" {
 			protect = []string{c.protect}
 		}
-		_, _, err := Edit(img, c.preset, map[string]Action{c.concept: c.action}, protect)
+		_, err := Edit(img, c.preset, map[string]Action{c.concept: c.action}, protect)
 		var bad *BadInput
 		if !errors.As(err, &bad) || !strings.Contains(bad.Reason, c.says) {
 			t.Errorf("%+v: got %v, want a BadInput that says %s", c, err, c.says)

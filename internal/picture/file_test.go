@@ -39,7 +39,7 @@ func TestDecode_Kinds(t *testing.T) {
 		if img.Rect != image.Rectangle(image.Rect(0, 0, c.size.X, c.size.Y)) || !img.Opaque() {
 			t.Errorf("%s: %v, opaque %v", name, img.Rect, img.Opaque())
 		}
-		if _, _, err := Edit(img, "interior", map[string]Action{"Wall": {"recolor", "teal"}}, nil); err != nil {
+		if _, err := Edit(img, "interior", map[string]Action{"Wall": {"recolor", "teal"}}, nil); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

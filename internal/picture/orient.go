@@ -3,6 +3,7 @@ package picture
 import (
 	"bytes"
 	"image"
+	"slices"
 
 	"github.com/bep/imagemeta"
 )
@@ -36,28 +37,22 @@ func turned(img *image.RGBA, orientation int) *image.RGBA {
 	}
 	w, h := img.Rect.Dx(), img.Rect.Dy()
 	size := image.Rect(0, 0, w, h)
-	if orientation >= 5 {
+	transposed, mirrored, flipped := orientation >= 5, slices.Contains([]int{2, 3, 7, 8}, orientation), slices.Contains([]int{3, 4, 6, 7}, orientation)
+	if transposed {
 		size = image.Rect(0, 0, h, w)
 	}
 	out := image.NewRGBA(size)
 	for y := range size.Dy() {
 		for x := range size.Dx() {
 			fromX, fromY := x, y
-			switch orientation {
-			case 2: // mirrored
-				fromX = w - 1 - x
-			case 3: // upside down
-				fromX, fromY = w-1-x, h-1-y
-			case 4:
-				fromY = h - 1 - y
-			case 5:
+			if transposed {
 				fromX, fromY = y, x
-			case 6: // the camera was turned to the left
-				fromX, fromY = y, h-1-x
-			case 7:
-				fromX, fromY = w-1-y, h-1-x
-			case 8: // and to the right
-				fromX, fromY = w-1-y, x
+			}
+			if mirrored {
+				fromX = w - 1 - fromX
+			}
+			if flipped {
+				fromY = h - 1 - fromY
 			}
 			copy(out.Pix[out.PixOffset(x, y):][:4], img.Pix[img.PixOffset(fromX, fromY):][:4])
 		}

@@ -216,9 +216,8 @@ func join(g *grid, piece []int) []int {
 // regions says for each cell of the grid to which concept it belongs.
 type regions struct {
 	grid          *grid
-	width, height int      // of the picture, in pixels
-	names         []string // of the numbers in cell
-	cell          []uint8
+	width, height int     // of the picture, in pixels
+	cell          []uint8 // indexes of the preset's habits
 }
 
 // farFetched is the cost from which a segment is nothing like the concept. Only a rule that found no segment at all
@@ -268,9 +267,6 @@ func findRegions(img *image.RGBA, list []habit, wanted, shielded []string) *regi
 		}
 	}
 	r := &regions{grid: g, width: img.Rect.Dx(), height: img.Rect.Dy(), cell: make([]uint8, len(g.cell))}
-	for _, h := range list {
-		r.names = append(r.names, h.concept)
-	}
 	for i, s := range all {
 		for _, c := range s.cells {
 			r.cell[c] = uint8(owner[i])
