@@ -106,8 +106,3 @@ type blob struct {
 	name   objects.Blob
 	object fsm.Object // one of its records
 }
-
-// line is a blob in the list.
-func (b blob) line() string {
-	return fmt.Sprintf("%x  %s%s\n", b.object.SHA256, blobFolder, b.name)
-}

@@ -62,7 +62,7 @@ func (p *Pinned) measure(mode Blobs) error {
 	sort.Slice(p.blobs, func(i, j int) bool { return p.blobs[i].name < p.blobs[j].name })
 	p.blobs = slices.CompactFunc(p.blobs, func(a, b blob) bool { return a.name == b.name })
 	for _, b := range p.blobs {
-		p.list = append(p.list, b.line()...)
+		p.list = fmt.Appendf(p.list, "%x  %s%s\n", b.object.SHA256, blobFolder, b.name)
 		p.Manifest.Blobs.Count++
 		p.Manifest.Blobs.Bytes += b.object.Size
 	}

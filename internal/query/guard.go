@@ -158,22 +158,19 @@ const noTable = "no such table: "
 
 // hint says what there is instead of what there is not.
 func hint(said string) string {
-	if _, name, ok := strings.Cut(said, noTable); ok {
-		names := []string{}
-		for _, t := range Tables {
-			names = append(names, t.Name)
+	var tables, columns []string
+	for _, t := range Tables {
+		tables = append(tables, t.Name)
+		for _, c := range t.Columns {
+			columns = append(columns, c.Name)
 		}
-		return didYouMean(name, names) + "; the tables are " + strings.Join(names, ", ")
+	}
+	if _, name, ok := strings.Cut(said, noTable); ok {
+		return didYouMean(name, tables) + "; the tables are " + strings.Join(tables, ", ")
 	}
 	if _, name, ok := strings.Cut(said, "no such column: "); ok {
-		names := []string{}
-		for _, t := range Tables {
-			for _, c := range t.Columns {
-				names = append(names, c.Name)
-			}
-		}
 		name = name[strings.LastIndexByte(name, '.')+1:]
-		return didYouMean(name, names) + "; SELECT * FROM schema lists the columns of all tables"
+		return didYouMean(name, columns) + "; SELECT * FROM schema lists the columns of all tables"
 	}
 	return ""
 }

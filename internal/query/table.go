@@ -146,12 +146,14 @@ func number[R any, N ~int | ~int64 | ~uint64 | ~uint32](name, about string, of f
 }
 
 func flag[R any](name, about string, of func(R) bool) field[R] {
-	return field[R]{name, Integer, about, func(_ *session, r R) any {
-		if of(r) {
-			return int64(1)
-		}
-		return int64(0)
-	}}
+	return field[R]{name, Integer, about, func(_ *session, r R) any { return bit(of(r)) }}
+}
+
+func bit(set bool) int64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 // moment is a wall clock reading in ns; NULL where it is 0.

@@ -48,6 +48,19 @@ func each[From, R any](all iter.Seq[From], f func(From) R) iter.Seq[R] {
 	}
 }
 
+// flatten walks the rows that f makes of each of another walk's.
+func flatten[From, R any](all iter.Seq[From], f func(From) iter.Seq[R]) iter.Seq[R] {
+	return func(yield func(R) bool) {
+		for from := range all {
+			for r := range f(from) {
+				if !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
 var users = spec[fsm.User]{
 	name: "users", about: "Who uses the app, and what they may.", key: "id", size: some,
 	fields: []field[fsm.User]{
@@ -238,15 +251,7 @@ var billing = spec[fsm.LedgerEntry]{
 
 // both gives one's rows, then the other's.
 func both[R any](one, other iter.Seq[R]) iter.Seq[R] {
-	return func(yield func(R) bool) {
-		for _, rows := range []iter.Seq[R]{one, other} {
-			for r := range rows {
-				if !yield(r) {
-					return
-				}
-			}
-		}
-	}
+	return flatten(slices.Values([]iter.Seq[R]{one, other}), func(rows iter.Seq[R]) iter.Seq[R] { return rows })
 }
 
 var presets = spec[fsm.Preset]{
@@ -324,12 +329,7 @@ var workers = spec[fsm.Worker]{
 	name: "workers", about: "Workers that have been here in the last day.", key: "id", size: few,
 	fields: []field[fsm.Worker]{
 		text("id", "", func(w fsm.Worker) string { return w.ID }),
-		text("state", "active, draining, exiting, quarantined.", func(w fsm.Worker) string {
-			if w.State == fsm.WorkerActive {
-				return "active"
-			}
-			return string(w.State)
-		}),
+		text("state", "active, draining, exiting, quarantined.", func(w fsm.Worker) string { return cmp.Or(string(w.State), "active") }),
 		maybe("why", "", func(w fsm.Worker) string { return w.Why.String() }),
 		deadline("until", "End of a quarantine.", func(w fsm.Worker) int64 { return w.Until }),
 		number("slots", "", func(w fsm.Worker) int { return w.Slots }),
@@ -439,10 +439,7 @@ var settings = spec[fsm.Settings]{
 	fields: []field[fsm.Settings]{
 		number("version", "", func(s fsm.Settings) uint64 { return s.Version }),
 		{"in_force", Integer, "1: new jobs are created under it.", func(s *session, r fsm.Settings) any {
-			if s.view.SettingsVersion() == r.Version {
-				return int64(1)
-			}
-			return int64(0)
+			return bit(s.view.SettingsVersion() == r.Version)
 		}},
 		text("bucket", "", func(s fsm.Settings) string { return s.Bucket }),
 		number("plan_count", "", func(s fsm.Settings) int { return len(s.Plans) }),
@@ -546,18 +543,8 @@ func archived[R any](s *session, on, at string, all func(context.Context, *fsm.V
 }
 
 // inArchive is a walk over rows that jobs of the archive have.
-func inArchive[R any](rows func(fsm.ArchivedJob) []R) func(s *session, on, at string) iter.Seq[R] {
-	return func(s *session, on, at string) iter.Seq[R] {
-		return func(yield func(R) bool) {
-			for j := range archived(s, on, at, s.archive.Jobs) {
-				for _, r := range rows(j) {
-					if !yield(r) {
-						return
-					}
-				}
-			}
-		}
-	}
+func inArchive[R any](rows func(fsm.ArchivedJob) iter.Seq[R]) func(s *session, on, at string) iter.Seq[R] {
+	return func(s *session, on, at string) iter.Seq[R] { return flatten(archived(s, on, at, s.archive.Jobs), rows) }
 }
 
 // lifted are the columns of another table, whose rows are a part of these, but for those named.
@@ -586,7 +573,7 @@ var archivedJobs = spec[fsm.ArchivedJob]{
 		}),
 		number("segment", "That it was read from.", func(j fsm.ArchivedJob) uint64 { return j.Segment.Number }),
 	),
-	archived: inArchive(func(j fsm.ArchivedJob) []fsm.ArchivedJob { return []fsm.ArchivedJob{j} }),
+	archived: inArchive(func(j fsm.ArchivedJob) iter.Seq[fsm.ArchivedJob] { return one(j, true) }),
 	paths:    archivedLookups[fsm.ArchivedJob](),
 }
 
@@ -608,11 +595,8 @@ var archivedItems = spec[pastItem]{
 		text("input_key", "", func(r pastItem) string { return cmp.Or(r.Input, r.of.Job.InputKey(r.Idx)) }),
 		number("segment", "", func(r pastItem) uint64 { return r.of.Segment.Number }),
 	),
-	archived: inArchive(func(j fsm.ArchivedJob) (out []pastItem) {
-		for _, it := range j.Items {
-			out = append(out, pastItem{itemRow{j.Job.ID, it}, j})
-		}
-		return out
+	archived: inArchive(func(j fsm.ArchivedJob) iter.Seq[pastItem] {
+		return each(slices.Values(j.Items), func(it fsm.Item) pastItem { return pastItem{itemRow{j.Job.ID, it}, j} })
 	}),
 	paths: archivedLookups[pastItem](),
 }
@@ -622,11 +606,8 @@ var archivedSteps = spec[pastStep]{
 	fields: append(lifted(history.fields, func(r pastStep) fsm.Event { return r.Event }),
 		number("segment", "", func(r pastStep) uint64 { return r.segment }),
 	),
-	archived: inArchive(func(j fsm.ArchivedJob) (out []pastStep) {
-		for _, e := range j.Steps {
-			out = append(out, pastStep{e, j.Segment.Number})
-		}
-		return out
+	archived: inArchive(func(j fsm.ArchivedJob) iter.Seq[pastStep] {
+		return each(slices.Values(j.Steps), func(e fsm.Event) pastStep { return pastStep{e, j.Segment.Number} })
 	}),
 	paths: archivedLookups[pastStep](),
 }

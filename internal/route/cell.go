@@ -100,14 +100,8 @@ func (b *unread) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// Place is a cell as the directory sees it.
-type Place struct {
-	ID     string // the cluster's id: it decides who is at home there, so it never changes
-	Closed bool   // nobody new goes there
-}
-
 // Directory assigns devices to cells, in the order that they were added in.
-type Directory []Place
+type Directory []Cell
 
 // weight is how much a device is drawn to a cell: rendezvous hashing, by the first 64 bits of SHA-256.
 func weight(cell, device string) uint64 {
@@ -119,7 +113,7 @@ func weight(cell, device string) uint64 {
 func (d Directory) Home(device string) int {
 	home, most := -1, uint64(0)
 	for i, c := range d {
-		if w := weight(c.ID, device); !c.Closed && (home < 0 || w > most) {
+		if w := weight(c.Cluster, device); !c.Closed && (home < 0 || w > most) {
 			home, most = i, w
 		}
 	}
@@ -132,7 +126,7 @@ func (d Directory) Candidates(device string) (places []int) {
 	home := d.Home(device)
 	open := uint64(0) // the most that one of the open cells before draws it
 	for i, c := range d {
-		w := weight(c.ID, device)
+		w := weight(c.Cluster, device)
 		if w >= open && i != home {
 			places = append(places, i)
 		}
@@ -156,8 +150,6 @@ type memory struct {
 	mu         sync.Mutex
 	young, old map[[32]byte]int
 }
-
-func newMemory() *memory { return &memory{young: map[[32]byte]int{}} }
 
 func (m *memory) get(device string) (place int, known bool) {
 	key := sha256.Sum256([]byte(device))

@@ -11,7 +11,7 @@ import (
 
 func placesOf(n int) (d Directory) {
 	for i := range n {
-		d = append(d, Place{ID: fmt.Sprintf("cell-%d", i)})
+		d = append(d, Cell{Cluster: fmt.Sprintf("cell-%d", i)})
 	}
 	return d
 }
@@ -70,7 +70,7 @@ func TestDirectory_Candidates(t *testing.T) {
 			}
 		}
 	}
-	if home := (Directory{{ID: "a", Closed: true}}).Home("x"); home != -1 {
+	if home := (Directory{{Cluster: "a", Closed: true}}).Home("x"); home != -1 {
 		t.Errorf("a new device goes to closed cell %d", home)
 	}
 }

@@ -28,7 +28,7 @@ type Config struct {
 // Cell is one cluster.
 type Cell struct {
 	Name      string   `toml:"name"`      // for logs
-	Cluster   string   `toml:"cluster"`   // its id, as `stoker status` says
+	Cluster   string   `toml:"cluster"`   // its id, as `stoker status` says. It decides who is at home there, so it never changes
 	Endpoints []string `toml:"endpoints"` // URLs of its nodes
 	CA        string   `toml:"ca"`        // PEM file to believe beside the system's
 	Closed    bool     `toml:"closed"`    // no new users; those who live there stay
@@ -47,9 +47,8 @@ func Load(path string) (Config, error) {
 	if err := config.Decode(path, text, &c); err != nil {
 		return Config{}, err
 	}
-	for _, p := range []*string{&c.TLSCert, &c.TLSKey} {
-		beside(path, p)
-	}
+	beside(path, &c.TLSCert)
+	beside(path, &c.TLSKey)
 	for i := range c.Cells {
 		beside(path, &c.Cells[i].CA)
 	}
@@ -132,13 +131,4 @@ func (c *Cell) open() error {
 		return fmt.Errorf("ca: there is no certificate in %s", c.CA)
 	}
 	return nil
-}
-
-// directory is the cells as devices are assigned to them.
-func (c Config) directory() Directory {
-	var d Directory
-	for _, cell := range c.Cells {
-		d = append(d, Place{ID: cell.Cluster, Closed: cell.Closed})
-	}
-	return d
 }

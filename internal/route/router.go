@@ -34,7 +34,7 @@ type Router struct {
 
 // New makes a router; nothing is dialled.
 func New(c Config, log *slog.Logger) *Router {
-	r := &Router{places: c.directory(), byCluster: map[string]int{}, found: newMemory(), proxies: c.proxies, log: log}
+	r := &Router{places: c.Cells, byCluster: map[string]int{}, found: &memory{young: map[[32]byte]int{}}, proxies: c.proxies, log: log}
 	for i, cell := range c.Cells {
 		r.cells = append(r.cells, newUpstream(cell))
 		r.byCluster[cell.Cluster] = i

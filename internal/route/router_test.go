@@ -16,12 +16,12 @@ import (
 // TestRoute_SignIn: a new device becomes a user at home, is known there from then on, and by its token.
 func TestRoute_SignIn(t *testing.T) {
 	s := newStreet(t, nil, "east", "north", "west")
-	d := Directory{{ID: "east"}, {ID: "north"}, {ID: "west"}}
+	d := Directory{{Cluster: "east"}, {Cluster: "north"}, {Cluster: "west"}}
 	lives := map[string]int{}
 	for i := range 60 {
 		device := fmt.Sprintf("phone-%d", i)
 		first, again := s.phone(device), s.phone(device)
-		if home := d[d.Home(device)].ID; first.status != 200 || !first.in.IsNew || first.in.Cell != home || again.in.User != first.in.User || again.in.IsNew {
+		if home := d[d.Home(device)].Cluster; first.status != 200 || !first.in.IsNew || first.in.Cell != home || again.in.User != first.in.User || again.in.IsNew {
 			t.Fatalf("%s of %s: %+v, then %+v", device, home, first, again)
 		}
 		lives[first.in.Cell]++
@@ -55,9 +55,9 @@ func TestRoute_CellIsAdded(t *testing.T) {
 		grown.Cells = append(grown.Cells, Cell{Name: f.id, Cluster: f.id, Endpoints: []string{f.server.URL}})
 	}
 	s.route(grown, nil)
-	d, homeless := grown.directory(), 0
+	d, homeless := Directory(grown.Cells), 0
 	for device, user := range before {
-		if d[d.Home(device)].ID == "west" {
+		if d[d.Home(device)].Cluster == "west" {
 			homeless++
 		}
 		if got := s.phone(device); got.in.User != user || got.in.IsNew {
@@ -125,7 +125,7 @@ func TestRoute_UserHasMoved(t *testing.T) {
 // TestRoute_CellIsDown: nobody becomes a second user because a cell cannot be asked, and who has nothing to do with it notices nothing.
 func TestRoute_CellIsDown(t *testing.T) {
 	s := newStreet(t, nil, "east", "west")
-	d := Directory{{ID: "east"}, {ID: "west"}}
+	d := Directory{{Cluster: "east"}, {Cluster: "west"}}
 	s.by["east"].server.Close()
 	served, waits := 0, 0
 	for i := range 40 {
@@ -134,7 +134,7 @@ func TestRoute_CellIsDown(t *testing.T) {
 		switch may := d.Candidates(device); {
 		case got.status == 503 && got.in.Error.Code == codeUnavailable && got.header.Get(headerRetry) != "":
 			waits++
-		case got.status != 200 || len(may) > 1 || d[may[0]].ID != "west":
+		case got.status != 200 || len(may) > 1 || d[may[0]].Cluster != "west":
 			t.Errorf("%s, which may be in %v: %+v", device, may, got)
 		default:
 			served++
@@ -154,7 +154,7 @@ func TestRoute_CellIsDown(t *testing.T) {
 // TestRoute_CellHasNoLeader: a cell that answers 503 is no reason for a second account, and none to keep away who is found elsewhere.
 func TestRoute_CellHasNoLeader(t *testing.T) {
 	s := newStreet(t, nil, "east", "west")
-	d := Directory{{ID: "east"}, {ID: "west"}}
+	d := Directory{{Cluster: "east"}, {Cluster: "west"}}
 	var known, unknown string
 	for i := 0; known == "" || unknown == ""; i++ { // both are at home in the west, and may have been in the east before
 		if device := fmt.Sprintf("phone-%d", i); d.Home(device) == 1 {

@@ -63,8 +63,7 @@ func (s *Sender) hear(c fsm.Changes) {
 
 // lead keeps a lane going for each webhook of the settings in force.
 func (s *Sender) lead(ctx context.Context, _ uint64) {
-	defer func() {
-		s.adjust(ctx, nil)
+	defer func() { // the lanes end with ctx
 		s.mu.Lock()
 		lanes := s.lanes
 		s.lanes = map[string]*lane{}
