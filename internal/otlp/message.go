@@ -87,7 +87,7 @@ func attributesOf(all []attribute.KeyValue) (out []keyValue) {
 		case attribute.FLOAT64:
 			value = object{"doubleValue": kv.Value.AsFloat64()}
 		default: // lists too, which Stoker does not use
-			value = object{"stringValue": kv.Value.Emit()}
+			value = object{"stringValue": kv.Value.String()}
 		}
 		out = append(out, keyValue{string(kv.Key), value})
 	}

@@ -35,12 +35,15 @@ func NewPoster(version string) *Poster {
 	return &Poster{agent: "Stoker/" + version, public: newClient(false), private: newClient(true)}
 }
 
+func newDialer(allowPrivate bool) *net.Dialer {
+	return &net.Dialer{Timeout: dialTime, Control: guard(allowPrivate)}
+}
+
 func newClient(allowPrivate bool) *http.Client {
-	dialer := &net.Dialer{Timeout: dialTime, Control: guard(allowPrivate)}
 	return &http.Client{
 		Timeout: postTime,
 		Transport: &http.Transport{
-			DialContext: dialer.DialContext, TLSHandshakeTimeout: dialTime, ForceAttemptHTTP2: true,
+			DialContext: newDialer(allowPrivate).DialContext, TLSHandshakeTimeout: dialTime, ForceAttemptHTTP2: true,
 			MaxIdleConnsPerHost: inFlight, MaxResponseHeaderBytes: maxReply, IdleConnTimeout: time.Minute,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

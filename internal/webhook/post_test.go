@@ -90,7 +90,7 @@ func TestPost_fails(t *testing.T) {
 		t.Errorf("nobody there: %+v", o)
 	}
 	// The dialer's check is asked by itself: a broken one must not let this test reach a metadata service.
-	if err := guard(true)("tcp4", "169.254.169.254:80", nil); err == nil || !strings.Contains(err.Error(), "nothing is posted to") {
+	if err := newDialer(true).Control("tcp4", "169.254.169.254:80", nil); err == nil || !strings.Contains(err.Error(), "nothing is posted to") {
 		t.Errorf("metadata: %v", err)
 	}
 	secure := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a certificate of nobody was taken") }))
