@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"flag"
 	"io"
 	"log/slog"
 	"math/big"
@@ -26,13 +27,17 @@ import (
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/account"
 	"github.com/akfldk1028/stoker/internal/objects"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/internal/webhook"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
 )
 
 // TestMain: no test has changed what the machine reads.
-func TestMain(m *testing.M) { os.Exit(fsm.Intact(m.Run)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "8") // the parallel tests wait for timers, not for cores; -parallel overrides it
+	os.Exit(fsm.Intact(m.Run))
+}
 
 const (
 	workerToken = "wrk_test"
@@ -85,7 +90,7 @@ func newCell(t testing.TB, id string, outside *objects.Outside, change ...func(*
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Node, cfg.Listener, cfg.Queue = h.node, public, queue.New(h.node, nil)
+	cfg.Node, cfg.Listener, cfg.Queue = h.node, patientListener{public, h}, queue.New(h.node, nil)
 	if cfg.Objects, err = objects.New(h.node, objects.Config{Dir: dir + "/blobs", Outside: outside}); err != nil {
 		t.Fatal(err)
 	}
@@ -114,6 +119,23 @@ func (h *house) begin() {
 			return
 		}
 	}
+}
+
+// patientListener lets the server's goroutines end before Close returns. fasthttp's shutdown counts them right after that, and then
+// not for 100 ms, which is longer than most tests take.
+type patientListener struct {
+	net.Listener
+	h *house
+}
+
+func (l patientListener) Close() error {
+	err := l.Listener.Close()
+	for i := range wake.Every(context.Background(), time.Millisecond) {
+		if i == 20 || l.h.server.http.GetOpenConnectionsCount() <= 0 {
+			break
+		}
+	}
+	return err
 }
 
 func (h *house) stop() {

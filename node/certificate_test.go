@@ -43,6 +43,7 @@ const startCredits = 10
 func serial(n *Node) string { return n.cfg.TLS.show().Leaf.SerialNumber.Text(16) }
 
 func TestCertificate_IsRenewedBeforeItRunsOutAndKept(t *testing.T) {
+	t.Parallel()
 	inCluster(t, keptFor(3*time.Minute), three, func(t *testing.T, c *cluster) {
 		time.Sleep(100 * time.Second)
 		for _, n := range c.others("") {
@@ -74,6 +75,7 @@ func TestCertificate_IsRenewedBeforeItRunsOutAndKept(t *testing.T) {
 }
 
 func TestCertificate_NotRenewedWithoutAKeyAndSaid(t *testing.T) {
+	t.Parallel()
 	edit := func(c *Config) {
 		keptFor(3 * time.Minute)(c)
 		first := c.Genesis
@@ -92,6 +94,7 @@ func TestCertificate_NotRenewedWithoutAKeyAndSaid(t *testing.T) {
 }
 
 func TestCertificate_ThatRanOutStopsTheStartAndSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	inCluster(t, keptFor(2*time.Minute), three, func(t *testing.T, c *cluster) {
 		c.crash("n1")
 		time.Sleep(3 * time.Minute) // the others renew theirs
@@ -112,6 +115,7 @@ func TestCertificate_ThatRanOutStopsTheStartAndSaysWhatToDo(t *testing.T) {
 
 // TestCertificate_HoldsByTheClustersClock: a node whose clock is years off joins the others all the same, and is named.
 func TestCertificate_HoldsByTheClustersClock(t *testing.T) {
+	t.Parallel()
 	const year = 365 * 24 * time.Hour
 	for ahead, want := range map[time.Duration]string{10 * year: "the clock of n2 is 10 years ahead of the cluster's", -25 * year: "the clock of n2 is 25 years behind the cluster's"} {
 		off := newClocks(three...)
@@ -138,6 +142,7 @@ func TestCertificate_HoldsByTheClustersClock(t *testing.T) {
 // TestCertificate_OthersAreOfAFutureThatHasCome: a node's clock is behind, so that its own certificate holds and those that the others have
 // renewed do not yet.
 func TestCertificate_OthersAreOfAFutureThatHasCome(t *testing.T) {
+	t.Parallel()
 	off := newClocks(three...)
 	inCluster(t, func(c *Config) { keptFor(10 * time.Minute)(c); off.edit(c) }, three, func(t *testing.T, c *cluster) {
 		c.crash("n2")
@@ -152,6 +157,7 @@ func TestCertificate_OthersAreOfAFutureThatHasCome(t *testing.T) {
 }
 
 func TestLoadTLS_SaysWhichFile(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	f := IdentityFiles{CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "node.crt"), Key: filepath.Join(dir, "node.key")}
 	for key, path := range map[string]string{"ca": f.CA, "cert": f.Cert, "key": f.Key} {
@@ -168,6 +174,7 @@ func TestLoadTLS_SaysWhichFile(t *testing.T) {
 // TestIdentityFiles_CrashAtAnyMoment: after each step of the replacement the
 // folder holds a pair that fits, the old one or the new.
 func TestIdentityFiles_CrashAtAnyMoment(t *testing.T) {
+	t.Parallel()
 	oldCert, oldKey := testCA().issue("stoker://node/n1")
 	newCert, newKey := testCA().issue("stoker://node/n1")
 	for step, want := range [][]byte{oldCert, oldCert, oldCert, newCert, newCert} {
@@ -218,6 +225,7 @@ func (c *cluster) settled(ca string) {
 }
 
 func TestRotateCA_UnderLoadWithARestartInEachPhase(t *testing.T) {
+	t.Parallel()
 	for _, phase := range []fsm.Phase{fsm.Trusting, fsm.Signing, fsm.Settled} {
 		t.Run(string(phase), func(t *testing.T) {
 			inCluster(t, keptFor(pki.NodeLife), three, func(t *testing.T, c *cluster) {
@@ -292,6 +300,7 @@ func (c *cluster) crashAt(id string, phase fsm.Phase) <-chan struct{} {
 }
 
 func TestRotateCA_WaitsForANodeThatIsDownOrGoesWithoutIt(t *testing.T) {
+	t.Parallel()
 	inCluster(t, keptFor(pki.NodeLife), three, func(t *testing.T, c *cluster) {
 		c.leader().transferTo(t.Context(), "n1")
 		c.crash("n3")
@@ -351,6 +360,7 @@ func TestRotateCA_WaitsForANodeThatIsDownOrGoesWithoutIt(t *testing.T) {
 }
 
 func TestRotateCA_BeginsByItselfBeforeTheCARunsOut(t *testing.T) {
+	t.Parallel()
 	life := 130 * 365 * 24 * time.Hour // the test's CA lasts until 2242
 	inCluster(t, keptFor(life), []string{"n1"}, func(t *testing.T, c *cluster) {
 		n := c.node("n1")
@@ -365,6 +375,7 @@ func TestRotateCA_BeginsByItselfBeforeTheCARunsOut(t *testing.T) {
 }
 
 func TestSignNode_TakesTheKeyAndNothingElseOfARequest(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, []string{"n1"}, func(t *testing.T, c *cluster) {
 		key, err := pki.NewKey()
 		must(err)
@@ -402,6 +413,7 @@ func TestSignNode_TakesTheKeyAndNothingElseOfARequest(t *testing.T) {
 
 // TestSignOffline_AClusterThatWasOffForTooLongComesBack: before and after its CA was replaced.
 func TestSignOffline_AClusterThatWasOffForTooLongComesBack(t *testing.T) {
+	t.Parallel()
 	for name, rotate := range map[string]bool{"the first CA": false, "a later CA": true} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, keptFor(5*time.Minute), three, func(t *testing.T, c *cluster) {
@@ -438,6 +450,7 @@ func TestSignOffline_AClusterThatWasOffForTooLongComesBack(t *testing.T) {
 }
 
 func TestSignOffline_ANodeWithoutStateUsesWhatItWasFoundedWith(t *testing.T) {
+	t.Parallel()
 	c := Config{ID: "n1", Dir: t.TempDir() + "/n1"}
 	keptFor(time.Hour)(&c)
 	o := Offline{ID: "n1", Dir: c.Dir, Files: filesOf(c), SealKeys: [][]byte{make([]byte, 32)}}

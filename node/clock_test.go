@@ -117,6 +117,7 @@ func (c *cluster) bookedInTime(n *Node) {
 const month = 40 * 24 * time.Hour // more than what a presigned URL may live, and less than a certificate
 
 func TestClock_ANodeWhoseClockIsOffHandsLeadershipOver(t *testing.T) {
+	t.Parallel()
 	off := newClocks(three...)
 	inCluster(t, off.edit, three, func(t *testing.T, c *cluster) {
 		bad := c.leader()
@@ -132,6 +133,7 @@ func TestClock_ANodeWhoseClockIsOffHandsLeadershipOver(t *testing.T) {
 
 // Who leads after a leader's death is chance; a wrong clock must not win once.
 func TestClock_ANodeWhoseClockIsOffIsNotElected(t *testing.T) {
+	t.Parallel()
 	off := newClocks(three...)
 	inCluster(t, off.edit, three, func(t *testing.T, c *cluster) {
 		for round := range 12 {
@@ -155,6 +157,7 @@ func TestClock_ANodeWhoseClockIsOffIsNotElected(t *testing.T) {
 
 // Where two nodes are left, or none has heard the others, the wrong one may lead for a moment. What it writes is in time all the same.
 func TestClock_WhatAWrongLeaderWritesGoesByTheOthersClocks(t *testing.T) {
+	t.Parallel()
 	for _, ahead := range []time.Duration{month, -month} {
 		off := newClocks(three...)
 		inCluster(t, off.edit, three, func(t *testing.T, c *cluster) {
@@ -199,6 +202,7 @@ func TestClock_WhatAWrongLeaderWritesGoesByTheOthersClocks(t *testing.T) {
 
 // All clocks were wrong, and were corrected: nobody sees the future again.
 func TestClock_TimesAreRightAgainWhenTheClocksAre(t *testing.T) {
+	t.Parallel()
 	off := newClocks(three...)
 	for _, id := range three {
 		off.set(id, month)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -16,7 +17,10 @@ import (
 )
 
 // TestMain: no test has changed what the machine reads.
-func TestMain(m *testing.M) { os.Exit(fsm.Intact(m.Run)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "6") // the tests wait for the disk, and their time is virtual; -parallel overrides it
+	os.Exit(fsm.Intact(m.Run))
+}
 
 // cluster is nodes with real logs and real state on disk, and a network in
 // memory. It lives in a synctest bubble: time passes only when everybody waits.

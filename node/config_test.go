@@ -6,6 +6,7 @@ import (
 )
 
 func TestConfig_SaysWhatIsWrong(t *testing.T) {
+	t.Parallel()
 	good := func() Config {
 		return Config{ID: "a", Dir: t.TempDir(), TLS: testTLS("a"), Members: []Member{{ID: "a", Addr: "h:1"}}}
 	}

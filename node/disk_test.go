@@ -21,6 +21,7 @@ func small(c *Config) {
 }
 
 func TestDisk_AFollowerFarBehindGetsASnapshotUnderLoad(t *testing.T) {
+	t.Parallel()
 	inCluster(t, small, three, func(t *testing.T, c *cluster) {
 		y := newTally()
 		late := c.others(c.leader().cfg.ID)[0].cfg.ID
@@ -48,6 +49,7 @@ func TestDisk_AFollowerFarBehindGetsASnapshotUnderLoad(t *testing.T) {
 }
 
 func TestDisk_RestartOfAllKeepsEverything(t *testing.T) {
+	t.Parallel()
 	inCluster(t, small, three, func(t *testing.T, c *cluster) {
 		y := newTally()
 		for range 3 {
@@ -72,6 +74,7 @@ func TestDisk_RestartOfAllKeepsEverything(t *testing.T) {
 }
 
 func TestDisk_AWipedNodeHasNoVote(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.crash("n3")
 		if err := os.RemoveAll(filepath.Join(c.dir, "n3")); err != nil {
@@ -86,6 +89,7 @@ func TestDisk_AWipedNodeHasNoVote(t *testing.T) {
 }
 
 func TestDisk_ANewNodeWaitsForAllAndCanBeKilledWhileItWaits(t *testing.T) {
+	t.Parallel()
 	testCA()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nil, three...)
@@ -112,6 +116,7 @@ func TestDisk_ANewNodeWaitsForAllAndCanBeKilledWhileItWaits(t *testing.T) {
 }
 
 func TestDisk_ATornStateIsRebuilt(t *testing.T) {
+	t.Parallel()
 	for name, edit := range map[string]func(*Config){"from the log": nil, "from a snapshot": small} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, edit, []string{"n1"}, func(t *testing.T, c *cluster) {
@@ -142,6 +147,7 @@ func TestDisk_ATornStateIsRebuilt(t *testing.T) {
 }
 
 func TestDisk_AnOldStateIsBroughtUpToTheSnapshot(t *testing.T) {
+	t.Parallel()
 	inCluster(t, small, []string{"n1"}, func(t *testing.T, c *cluster) {
 		dir := filepath.Join(c.dir, "n1", stateDir)
 		c.crash("n1")
@@ -163,6 +169,7 @@ func TestDisk_AnOldStateIsBroughtUpToTheSnapshot(t *testing.T) {
 }
 
 func TestDisk_AStateAboveItsLogIsRefused(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, []string{"n1"}, func(t *testing.T, c *cluster) {
 		c.mustGrant(c.node("n1"))
 		c.crash("n1")
@@ -192,6 +199,7 @@ type brokenVotes struct {
 func (b brokenVotes) SetUint64([]byte, uint64) error { return b.StoreLogs(nil) }
 
 func TestDisk_AHangingOrFailingDiskEndsTheProcess(t *testing.T) {
+	t.Parallel()
 	for _, what := range []string{"log", "term"} {
 		t.Run(what, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -51,6 +51,7 @@ func TestLead_ServesNothingBeforeItsOwnEntry(t *testing.T) {
 }
 
 func TestWhileLeader_RunsOnOneNodeOnceATermAndEndsWithIt(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		running := map[string]bool{}
 		runs := 0
@@ -90,6 +91,7 @@ func TestWhileLeader_RunsOnOneNodeOnceATermAndEndsWithIt(t *testing.T) {
 
 // A single voter sends no heartbeats, so hours pass in no time.
 func TestTimers_FireWhenDueAndNotBefore(t *testing.T) {
+	t.Parallel()
 	calm := func(c *Config) {
 		c.Timing.Heartbeat, c.Timing.SnapshotEvery, c.Timing.Probe, c.Timing.Scrub = 10*time.Second, time.Hour, 10*time.Minute, time.Hour
 	}
@@ -118,6 +120,7 @@ func TestTimers_FireWhenDueAndNotBefore(t *testing.T) {
 }
 
 func TestStatus_TellsWhoLeadsAndHowFarEachIs(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.mustGrant(c.node("n1"))
 		c.agree()

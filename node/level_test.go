@@ -30,6 +30,7 @@ var alarming = fsm.RaiseAlarm{Kind: fsm.Divergence, Index: 1, Nodes: []string{"n
 
 // TestLevel_newCluster: a cluster of equals begins at the newest level.
 func TestLevel_newCluster(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		for _, id := range three {
 			if _, err := Apply(t.Context(), c.node(id), alarming); err != nil {
@@ -46,6 +47,7 @@ func TestLevel_newCluster(t *testing.T) {
 // stays at its level, on whichever node somebody asks for more; and it is raised
 // when all are upgraded, by whichever node.
 func TestLevel_mixed(t *testing.T) {
+	t.Parallel()
 	old := []string{"n2"}
 	inCluster(t, func(conf *Config) { older(old...)(conf) }, three, func(t *testing.T, c *cluster) {
 		for _, id := range three {

@@ -105,6 +105,7 @@ func TestLink_EndsAtAFrameThatIsTooLarge(t *testing.T) {
 
 // A leader of an older version takes no link.
 func TestLink_WithoutOneRequestsTakeHTTP2(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		leader := c.leader().ID()
 		n := c.others(leader)[0]

@@ -71,6 +71,7 @@ func mustHold(t *testing.T, dir string, want []*raft.Log) LogStore {
 // TestKeepLog_CrashAtAnyMoment: after each step, in either direction, the log is whole, and the next start brings it to where it shall
 // be, or back.
 func TestKeepLog_CrashAtAnyMoment(t *testing.T) {
+	t.Parallel()
 	for _, to := range []LogStore{LogWAL, LogBolt} {
 		steps := toSegments
 		if to == LogBolt {
@@ -108,6 +109,7 @@ func TestKeepLog_CrashAtAnyMoment(t *testing.T) {
 
 // TestKeepLog_HalfACopy: what a crash left of a copy is not taken for the log.
 func TestKeepLog_HalfACopy(t *testing.T) {
+	t.Parallel()
 	dir, want := filled(t)
 	half := filepath.Join(dir, walNew)
 	if err := os.Mkdir(half, 0o700); err != nil {
@@ -153,6 +155,7 @@ func TestKeepLog_HalfACopy(t *testing.T) {
 // TestKeepLog_ACluster: nodes whose logs are in segments do what the others do: crash, come back, fall far behind, and are moved there
 // and back by a restart, each by itself.
 func TestKeepLog_ACluster(t *testing.T) {
+	t.Parallel()
 	in := map[string]LogStore{"n1": LogWAL, "n2": LogBolt, "n3": LogWAL}
 	inCluster(t, func(c *Config) {
 		small(c)
@@ -195,6 +198,7 @@ func TestKeepLog_ACluster(t *testing.T) {
 
 // A follower that is sent a snapshot keeps what it has in raft.db, and goes on behind the snapshot. A log in segments may have no gap.
 func TestKeepLog_AfterASnapshotWasSent(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		entries     [][2]uint64 // from, to
 		snapshot    uint64

@@ -30,6 +30,7 @@ func mustRead(t *testing.T, w *wal.WAL, index uint64, size int) {
 // A follower that has entries of a leader that was deposed takes the end of its log back, and must be able to read what is left
 // after a restart. Version 0.4.0 of the library left a segment without an index (its issue 31): such a node never started again.
 func TestSegments_EndTakenBack(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	w, err := openSegments(dir)
 	if err != nil {
@@ -62,6 +63,7 @@ func TestSegments_EndTakenBack(t *testing.T) {
 // A process dies when the append that fills a segment is synced, and the table of contents does not say so yet: what was appended is
 // there after a restart, and the log goes on.
 func TestSegments_DiesWhenOneIsFull(t *testing.T) {
+	t.Parallel()
 	const size = 1 << 20
 	dir := t.TempDir()
 	w, err := openSegments(dir)
@@ -115,6 +117,7 @@ func TestSegments_DiesWhenOneIsFull(t *testing.T) {
 // The power goes while the append that fills a segment is written: of it the index is torn, or the entry, or only the word that it
 // is whole is there. It was told to nobody; what was before it is there, and the log goes on.
 func TestSegments_TornWhenOneIsFull(t *testing.T) {
+	t.Parallel()
 	const size = 1 << 20
 	for name, tear := range map[string]func(file []byte, entry, index int64){
 		"the index":          func(file []byte, _, index int64) { file[index+2] ^= 1 },
@@ -179,6 +182,7 @@ func TestSegments_TornWhenOneIsFull(t *testing.T) {
 
 // What was synced, and was damaged afterwards, is never taken for the end of the log.
 func TestSegments_Damaged(t *testing.T) {
+	t.Parallel()
 	const entries, size = 40, 700 // an append each
 	junk := func(b []byte) {
 		for i := range b {
@@ -247,6 +251,7 @@ func TestSegments_Damaged(t *testing.T) {
 
 // A segment that is full was synced to its last byte.
 func TestSegments_DamagedWhenFull(t *testing.T) {
+	t.Parallel()
 	const size = 1 << 20
 	for name, harm := range map[string]func(file []byte){
 		"the header": func(f []byte) { f[0] = 0 },
@@ -332,6 +337,7 @@ func fillSegment(t *testing.T, dir string, next *uint64, size int) (path string,
 
 // What is checked of a segment is the segment, but for the zeros at its end, wherever an entry of zeros or a gap lies in it.
 func TestSegments_AreReadWithoutTheirEnd(t *testing.T) {
+	t.Parallel()
 	for name, size := range map[string]int{"a whole number of pieces": 4 << 16, "part of one more": 4<<16 + 5000, "less than one": 5000, "nothing": 0} {
 		for _, at := range [][]int{{}, {0}, {0, 70_000}, {200_000}, {4<<16 - 1}, {size - 1}} {
 			want := make([]byte, size)

@@ -13,6 +13,7 @@ import (
 // What is acknowledged stands on a majority's disks: the log's file is opened so that each write is synced. That bbolt then
 // does so is its business, and shown by faults on real disks.
 func TestLog_IsOpenedToSync(t *testing.T) {
+	t.Parallel()
 	logs, err := openLog(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -27,6 +28,7 @@ func TestLog_IsOpenedToSync(t *testing.T) {
 // A node that has just started is given again what its state has: until it has caught up with itself, a snapshot would bear an
 // index below what is in it.
 func TestAdapter_NoSnapshotBelowTheState(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three[:1], func(t *testing.T, c *cluster) {
 		n := c.leader()
 		c.mustGrant(n)
@@ -46,6 +48,7 @@ func TestAdapter_NoSnapshotBelowTheState(t *testing.T) {
 // A start that the power cut short while it made raft.db leaves pages that nobody can open. They are under another name, and the next
 // start makes the file; what is there already is not made again.
 func TestOpenVotes_AfterHalfABeginning(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	whole := filepath.Join(t.TempDir(), "whole")
 	b, err := openBolt(whole)

@@ -63,6 +63,7 @@ func TestRoster_RaftSaysWhoTheMachineSaysWhereTheFileHelps(t *testing.T) {
 // Members that move one right after the other find each other through one that
 // has not: it hears where they are before anything can be committed.
 func TestRoster_TwoMoveAtOnce(t *testing.T) {
+	t.Parallel()
 	moved := map[string]string{}
 	inCluster(t, movers(moved), three, func(t *testing.T, c *cluster) {
 		c.mustGrant(c.leader())
@@ -113,6 +114,7 @@ func movers(moved map[string]string) func(*Config) {
 // A node may listen elsewhere after each start: it reaches the others by what it
 // knows of them, and they hear from the machine where it is.
 func TestRoster_AddressesChangeOnRestart(t *testing.T) {
+	t.Parallel()
 	moved := map[string]string{}
 	inCluster(t, movers(moved), three, func(t *testing.T, c *cluster) {
 		for _, id := range three {
@@ -151,6 +153,7 @@ func (c *cluster) eventually(what string, holds func() bool) {
 
 // A leader that does not hear of its successor must not say of a member that came since that there is none.
 func TestRemoval_ADeposedLeaderSaysNothingOfTheMembers(t *testing.T) {
+	t.Parallel()
 	inCluster(t, signing, three, func(t *testing.T, c *cluster) {
 		for range 20 {
 			time.Sleep(2 * time.Second) // nothing is on its way that would hold the transfer up
@@ -271,6 +274,7 @@ func (c *cluster) voters(ids ...string) {
 // TestMembers_GrowFromOneToThreeAndReplace is the life of a cluster: it is one
 // node, then three, then another three, and all that was written stays.
 func TestMembers_GrowFromOneToThreeAndReplace(t *testing.T) {
+	t.Parallel()
 	inCluster(t, signing, []string{"n1"}, func(t *testing.T, c *cluster) {
 		want := int64(10)
 		add := func() {
@@ -333,6 +337,7 @@ func TestMembers_GrowFromOneToThreeAndReplace(t *testing.T) {
 
 // TestMembers_RefuseWhoMayNotJoin: nothing is left behind of a failure.
 func TestMembers_RefuseWhoMayNotJoin(t *testing.T) {
+	t.Parallel()
 	inCluster(t, signing, three, func(t *testing.T, c *cluster) {
 		good := c.token("n4")
 		wrong := func(change func(*pki.JoinToken)) pki.JoinToken {
@@ -378,6 +383,7 @@ func TestMembers_RefuseWhoMayNotJoin(t *testing.T) {
 // TestMembers_AJoinedNodeThatLostItsDiskHasNoVote: neither with its whole folder
 // gone nor with its log alone.
 func TestMembers_AJoinedNodeThatLostItsDiskHasNoVote(t *testing.T) {
+	t.Parallel()
 	inCluster(t, signing, three, func(t *testing.T, c *cluster) {
 		c.admit("n4")
 		c.voters("n1", "n2", "n3", "n4")
@@ -397,6 +403,7 @@ func TestMembers_AJoinedNodeThatLostItsDiskHasNoVote(t *testing.T) {
 // TestMembers_ChangeUnderLoadWithLeadersKilled: members come and go while leaders
 // die, and what was acknowledged is there once.
 func TestMembers_ChangeUnderLoadWithLeadersKilled(t *testing.T) {
+	t.Parallel()
 	inCluster(t, signing, three, func(t *testing.T, c *cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var load sync.WaitGroup
@@ -468,6 +475,7 @@ func TestMembers_ChangeUnderLoadWithLeadersKilled(t *testing.T) {
 // TestMembers_OneThatCameWithASnapshotIsFound: a node that was cut off while another
 // joined, and hears of it by a snapshot alone, serves when that one leads.
 func TestMembers_OneThatCameWithASnapshotIsFound(t *testing.T) {
+	t.Parallel()
 	edit := func(c *Config) { signing(c); small(c) }
 	inCluster(t, edit, three, func(t *testing.T, c *cluster) {
 		lead := c.leader()
@@ -495,6 +503,7 @@ func TestMembers_OneThatCameWithASnapshotIsFound(t *testing.T) {
 
 // TestMembers_DrainAndTransfer: a node that is to be left alone does not lead.
 func TestMembers_DrainAndTransfer(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		time.Sleep(2 * time.Second) // the probes
 		lead := c.leader()
@@ -524,6 +533,7 @@ func TestMembers_DrainAndTransfer(t *testing.T) {
 // TestMembers_DeadVotersAreRemovedOnlyWhenAskedAndDownToThree holds the report
 // and what the leader does by itself.
 func TestMembers_DeadVotersAreRemovedOnlyWhenAskedAndDownToThree(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, []string{"n1", "n2", "n3", "n4", "n5"}, func(t *testing.T, c *cluster) {
 		time.Sleep(2 * time.Second)
 		if a := c.leader().Autopilot(); !a.Healthy || a.Voters != 5 || a.Tolerance != 2 {

@@ -6,6 +6,7 @@ import (
 )
 
 func TestSingle_ServesAtOnceAndKeepsWhatItAcknowledged(t *testing.T) {
+	t.Parallel()
 	began := time.Time{}
 	inCluster(t, func(c *Config) { began = time.Now() }, []string{"n1"}, func(t *testing.T, c *cluster) {
 		if took := time.Since(began); took > 300*time.Millisecond {
@@ -22,6 +23,7 @@ func TestSingle_ServesAtOnceAndKeepsWhatItAcknowledged(t *testing.T) {
 }
 
 func TestThree_EveryNodeWritesAndReadsItsWrites(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		want := int64(10)
 		for range 5 {

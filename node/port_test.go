@@ -101,6 +101,7 @@ func TestPort_ARemovedMemberIsHeardNoMore(t *testing.T) {
 }
 
 func TestCall_ReachesHandlersOfOtherMembersAndNamesTheCaller(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		for _, n := range c.others("") {
 			n.Handle("POST /echo/{word}", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

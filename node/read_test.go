@@ -17,6 +17,7 @@ import (
 // A leader that was cut off, and does not know it yet, must not answer from what
 // it has: the others have elected and gone on.
 func TestRead_ADeposedLeaderServesNothingStale(t *testing.T) {
+	t.Parallel()
 	for _, way := range []string{"both", "in", "out"} {
 		t.Run(way, func(t *testing.T) {
 			inCluster(t, nil, three, func(t *testing.T, c *cluster) {
@@ -68,6 +69,7 @@ func TestRead_ADeposedLeaderServesNothingStale(t *testing.T) {
 }
 
 func TestRead_ManyReadersShareARound(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		r := &rounds{ctx: t.Context(), limit: time.Minute}
 		begun := 0
@@ -102,6 +104,7 @@ func TestRead_ManyReadersShareARound(t *testing.T) {
 }
 
 func TestRead_AtLeastWaitsHereAndKnowsTheEpoch(t *testing.T) {
+	t.Parallel()
 	// Followers hear of a commit at once, not when the leader's timer repeats it.
 	slow := func(c *Config) { c.Timing.Commit = time.Hour }
 	inCluster(t, slow, three, func(t *testing.T, c *cluster) {
@@ -141,6 +144,7 @@ func TestRead_AtLeastWaitsHereAndKnowsTheEpoch(t *testing.T) {
 // TestRead_RecentTrustsItsOwnStateForASecond: so whoever revokes something and waits for Trust has revoked it on every node, also on one
 // that is cut off.
 func TestRead_RecentTrustsItsOwnStateForASecond(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.agree()
 		n := c.leader()
@@ -162,6 +166,7 @@ func TestRead_RecentTrustsItsOwnStateForASecond(t *testing.T) {
 }
 
 func TestRead_StaleNeedsNobody(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.agree()
 		n := c.leader()
@@ -183,6 +188,7 @@ func TestRead_StaleNeedsNobody(t *testing.T) {
 // anybody's timeout: the old one, which hears of nothing, believes in itself for
 // as long as its lease lasts. Only what was confirmed since a read began tells.
 func TestRead_ALeaderThatDoesNotHearOfItsSuccessorServesNothingStale(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		writes := int64(10)
 		for range 20 {
@@ -216,6 +222,7 @@ func TestRead_ALeaderThatDoesNotHearOfItsSuccessorServesNothingStale(t *testing.
 // What a follower confirmed before a read began may arrive after it: it was true then, and by now another node leads. Raft's
 // VerifyLeader counts it.
 func TestRead_AConfirmationThatWasOnItsWayProvesNothing(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		writes := int64(10)
 		for range 20 {
@@ -258,6 +265,7 @@ func TestRead_AConfirmationThatWasOnItsWayProvesNothing(t *testing.T) {
 
 // A follower's readers need nobody but it and the leader: in a term after they came, the two are a quorum of three.
 func TestRead_AFollowersReadersNeedOnlyTheLeader(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.agree()
 		leader := c.leader()
@@ -291,6 +299,7 @@ func TestRead_AFollowersReadersNeedOnlyTheLeader(t *testing.T) {
 
 // A follower that has voted for another leader may ask the old one, which has not heard of it.
 func TestRead_AFollowerOfALaterTermIsNoProof(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		for range 20 {
 			time.Sleep(2 * time.Second)

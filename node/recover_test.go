@@ -13,6 +13,7 @@ import (
 // TestRecover_OneIsLeft: with two data folders gone, the third goes on alone, in
 // another epoch, with all that it had.
 func TestRecover_OneIsLeft(t *testing.T) {
+	t.Parallel()
 	inCluster(t, small, three, func(t *testing.T, c *cluster) {
 		y := newTally()
 		stop := y.load(t.Context(), c.others(""), 2, 20*time.Millisecond)
@@ -70,6 +71,7 @@ func TestRecover_OneIsLeft(t *testing.T) {
 // TestSurvivor_refuses what is no node's folder, and changes nothing of one that
 // is only looked at.
 func TestSurvivor_refuses(t *testing.T) {
+	t.Parallel()
 	if _, err := OpenSurvivor(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no node's data folder") {
 		t.Errorf("an empty folder: %v", err)
 	}

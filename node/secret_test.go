@@ -60,6 +60,7 @@ func (c *cluster) begin(id string, newest []byte, older ...[]byte) {
 }
 
 func TestRekey_RollsOverThreeNodes(t *testing.T) {
+	t.Parallel()
 	inCluster(t, holding, three, func(t *testing.T, c *cluster) {
 		ctx := t.Context()
 		if err := put(c.node("n1"), "s3.access", "one"); err != nil {
@@ -120,6 +121,7 @@ func TestRekey_RollsOverThreeNodes(t *testing.T) {
 // The access keys of S3 clients are sealed like secrets: they go under the new key with
 // them, and open nothing else.
 func TestRekey_AccessKeys(t *testing.T) {
+	t.Parallel()
 	inCluster(t, holding, three, func(t *testing.T, c *cluster) {
 		const id = "STOKERARCHIVE"
 		sealed, by, err := c.node("n1").SealFor(KeyPurpose(id), []byte("secret of a client"))
@@ -156,6 +158,7 @@ func TestRekey_AccessKeys(t *testing.T) {
 }
 
 func TestRekey_WantsEveryMember(t *testing.T) {
+	t.Parallel()
 	inCluster(t, holding, three, func(t *testing.T, c *cluster) {
 		for _, id := range three {
 			c.restart(id, newKey, oldKey)
@@ -169,6 +172,7 @@ func TestRekey_WantsEveryMember(t *testing.T) {
 }
 
 func TestSecret_IsNoOther(t *testing.T) {
+	t.Parallel()
 	inCluster(t, holding, []string{"n1"}, func(t *testing.T, c *cluster) {
 		n := c.node("n1")
 		sealed, key, err := n.SealFor(SecretPurpose("webhook.a"), []byte("a"))

@@ -21,6 +21,7 @@ import (
 // TestSnapshots_steady: what is written piece by piece, more of it than is sent to the disk at a time, is what is read, and the
 // sink may be closed again, as Raft does.
 func TestSnapshots_steady(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	snaps, err := openSnapshots(dir, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -95,6 +96,7 @@ func TestBreathing(t *testing.T) {
 
 // A node writes its state's file anew beside its work: another file has the name, with the same state in it, also after a restart.
 func TestCompact_BesideTheWork(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(c *Config) { c.Timing.Compact = 5 * time.Second }, three[:1], func(t *testing.T, c *cluster) {
 		n := c.leader()
 		path := filepath.Join(n.cfg.Dir, "state", "state.bolt")

@@ -55,6 +55,7 @@ func (c *cluster) user() {
 // it leads or not; it ends and does not come back; nothing is spent until an
 // operator has looked.
 func TestCompare_odd(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			inCluster(t, nil, three, func(t *testing.T, c *cluster) {
@@ -110,6 +111,7 @@ func TestCompare_odd(t *testing.T) {
 // both are named, none ends, nothing is spent, and the alarm comes back for as
 // long as they differ.
 func TestCompare_noMajority(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.user()
 		c.crash("n3")
@@ -143,6 +145,7 @@ func TestCompare_noMajority(t *testing.T) {
 // TestScrub: a row that changed on the disk of one node, with a checksum that is
 // right, is found by that node alone.
 func TestScrub(t *testing.T) {
+	t.Parallel()
 	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
 		c.user()
 		time.Sleep(2 * time.Second) // everybody has applied it
@@ -172,6 +175,7 @@ func TestScrub(t *testing.T) {
 
 // TestSurvey_logsAnImbalance: also one that the last step of a walk finds, which in a small state is the only step.
 func TestSurvey_logsAnImbalance(t *testing.T) {
+	t.Parallel()
 	var logged strings.Builder
 	log := slog.New(slog.NewTextHandler(&logged, nil))
 	inCluster(t, func(c *Config) { c.Log = log }, []string{"n1"}, func(t *testing.T, c *cluster) {
@@ -215,6 +219,7 @@ func addRow(t *testing.T, path string, edit func(*fsm.User)) {
 
 // TestQuarantine_unreadable: a file that cannot be read keeps the node down too.
 func TestQuarantine_unreadable(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	if err := readQuarantine(dir); err != nil {
 		t.Errorf("without a file: %v", err)

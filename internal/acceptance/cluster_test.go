@@ -65,6 +65,7 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) (code int, err error) {
+	_ = flag.Set("test.parallel", "4") // the parallel tests wait for elections and leases, not for cores; -parallel overrides it
 	flag.Parse()
 	if folder, err = os.MkdirTemp("", "stoker-acceptance-"); err != nil {
 		return 1, err
