@@ -172,13 +172,11 @@ func (b *broker) poll(ctx context.Context, m pollMessage) (Answer, error) {
 
 // wait parks a poll until it is granted something, its time is over, or the term ends.
 func (b *broker) wait(ctx context.Context, want fsm.Want, patience time.Duration) (*fsm.Grant, error) {
-	g, known := b.granted(want)
-	if g != nil || known.State != fsm.WorkerActive {
-		return g, nil
-	}
 	w := newWaiter(want)
 	w.last = patience <= 0
-	b.join(w, known)
+	if g, waits := b.enter(w); !waits {
+		return g, nil
+	}
 
 	timeout := time.NewTimer(patience)
 	defer timeout.Stop()
@@ -210,20 +208,24 @@ func (b *broker) wait(ctx context.Context, want fsm.Want, patience time.Duration
 	}
 }
 
-// granted finds the live grant that this very poll was answered with before, and
-// what is known of the worker.
-func (b *broker) granted(want fsm.Want) (*fsm.Grant, fsm.Worker) {
+// enter returns the live grant that this very poll was answered with before, or has it wait if its worker may work. It looks and
+// joins under one lock: a grant handed to an earlier copy of the poll in between would reach this one neither way.
+func (b *broker) enter(w *waiter) (g *fsm.Grant, waits bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	v := b.node.View()
 	defer v.Close()
-	w, _ := v.Worker(want.Worker)
-	return v.Granted(want.Worker, want.Poll), w
+	known, _ := v.Worker(w.want.Worker)
+	if g := v.Granted(w.want.Worker, w.want.Poll); g != nil || known.State != fsm.WorkerActive {
+		return g, false
+	}
+	b.join(w, known)
+	return nil, true
 }
 
 // join puts a poll into the line, in place of itself if it is there already;
-// one that comes after its own last words is answered at once.
+// one that comes after its own last words is answered at once. mu is held.
 func (b *broker) join(w *waiter, known fsm.Worker) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	p, now := pollOf(w.want), time.Now()
 	b.callers.note(w.want, now)
 	switch {
