@@ -216,7 +216,7 @@ func (c CompactSegment) apply(tx *Tx) (s ArchiveSegment, err error) {
 	if _, r := file.recorded(tx, append(c.Dropped, c.Old)); r != nil {
 		return s, r
 	}
-	s, _ = firstRow(segmentsByKey.Scan(tx, store.Str(c.Old)))
+	s, _ = firstRow(segmentsByKey.Backward(tx, store.Str(c.Old), ""))
 	stale := s.Number == 0 || s.Stretches > 0 || s.Jobs-len(c.Dropped) < s.Archived || isSegment(tx, ArchiveBucket, c.New)
 	for _, id := range c.Dropped {
 		a, _ := archived.Get(tx, store.Str(id))
