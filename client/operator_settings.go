@@ -37,7 +37,7 @@ type Settings struct {
 		Inputs   *KeepSettings        `toml:"inputs" json:"inputs,omitempty"`
 		Outputs  *KeepSettings        `toml:"outputs" json:"outputs,omitempty"`
 		Previews *KeepSettings        `toml:"previews" json:"previews,omitempty"`
-		Prefixes []PrefixKeepSettings `toml:"prefixes" json:"prefixes,omitzero"`
+		Prefixes []PrefixKeepSettings `toml:"prefixes" json:"prefixes,omitempty"`
 		Records  *KeepSettings        `toml:"records" json:"records,omitempty"` // of jobs, before they move to the archive
 	} `toml:"retention" json:"retention"`
 

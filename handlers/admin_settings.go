@@ -14,6 +14,8 @@ import (
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/objects"
 	"github.com/akfldk1028/stoker/internal/oidc"
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // settingsExample are settings, for the descriptions of routes.
@@ -398,4 +400,22 @@ func parseSize(text string) (n int64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// clientRetention is the type of client.Settings.Retention. It has no name there, so its tags are part of the released Go API.
+type clientRetention = struct {
+	Inputs   *client.KeepSettings        `toml:"inputs" json:"inputs,omitempty"`
+	Outputs  *client.KeepSettings        `toml:"outputs" json:"outputs,omitempty"`
+	Previews *client.KeepSettings        `toml:"previews" json:"previews,omitempty"`
+	Prefixes []client.PrefixKeepSettings `toml:"prefixes" json:"prefixes,omitempty"`
+	Records  *client.KeepSettings        `toml:"records" json:"records,omitempty"`
+}
+
+// marshalRetention writes prefixes also when there are none, as the released routes do.
+func marshalRetention(e *jsontext.Encoder, r clientRetention) error {
+	type members clientRetention
+	return json.MarshalEncode(e, struct {
+		members
+		Prefixes []client.PrefixKeepSettings `json:"prefixes"`
+	}{members(r), r.Prefixes})
 }

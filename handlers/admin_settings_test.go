@@ -413,3 +413,10 @@ func TestSettings_readIntoNothingShared(t *testing.T) {
 		t.Errorf("pictures were %s by default, and are %s", before, after)
 	}
 }
+
+func TestSettings_NoPrefixesAreAnEmptyList(t *testing.T) {
+	retention := newHouse(t).settings()["retention"].(map[string]any)
+	if list, ok := retention["prefixes"].([]any); !ok || len(list) > 0 || retention["inputs"] == nil {
+		t.Errorf("retention is %v", retention)
+	}
+}

@@ -128,6 +128,7 @@ var wire = json.JoinOptions(json.Deterministic(true), json.WithMarshalers(json.J
 		b := append(e.AvailableBuffer(), '"')
 		return e.WriteValue(append(t.UTC().AppendFormat(b, stampLayout), '"'))
 	}),
+	json.MarshalToFunc(marshalRetention),
 	json.MarshalToFunc(func(e *jsontext.Encoder, p client.Position) error {
 		if _, err := strconv.ParseUint(string(p), 10, 64); err != nil {
 			return errors.ErrUnsupported
