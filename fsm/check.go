@@ -40,7 +40,7 @@ func (c *Check) failf(format string, args ...any) {
 // It takes as long as reading the state does. A row that does not decode is
 // returned as the error.
 func (v *View) Check() (c Check, err error) {
-	defer catchCorrupt(&err)
+	defer store.RecoverCorrupt(&err)
 	if v.Epoch() == 0 {
 		c.failf("the cluster has not begun")
 		return c, nil
@@ -60,16 +60,6 @@ func (v *View) Check() (c Check, err error) {
 	c.Tokens = slices.Collect(maps.Values(v.Tokens()))
 	sort.Slice(c.Tokens, func(i, j int) bool { return c.Tokens[i].Name < c.Tokens[j].Name })
 	return c, nil
-}
-
-// catchCorrupt, deferred, returns the store's panic over a row that does not decode as an error.
-func catchCorrupt(err *error) {
-	p := recover()
-	if broken, ok := p.(*store.Corrupt); ok {
-		*err = broken
-	} else if p != nil {
-		panic(p)
-	}
 }
 
 // checkUsers holds credits against ledgers and open jobs against counters.

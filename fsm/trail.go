@@ -137,7 +137,7 @@ func (v *View) Digest() (store.Digest, bool) {
 // an error, which is returned. Any other error says what is wrong with the rows.
 // Below level 2 there is nothing to hold against.
 func (v *View) Scrub(pace func(bytes int) error) (rows int, err error) {
-	defer catchCorrupt(&err)
+	defer store.RecoverCorrupt(&err)
 	want, carried := v.Digest()
 	if !carried {
 		return 0, nil

@@ -26,7 +26,7 @@ var ErrBusy = errors.New("store: more is being written than a compaction can fol
 // meanwhile, but for flushes at the very end. It takes as much room as the rows have, until the old file's last reader has left. When it
 // returns an error, or the process dies in it, the old file is untouched; a Restore that comes meanwhile ends it.
 func (s *Store) Compact(ctx context.Context) (err error) {
-	defer recoverCorrupt(&err)
+	defer RecoverCorrupt(&err)
 	defer recoverFault(&err)
 	defer faultsPanic()()
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -139,7 +139,7 @@ const builtSpace = "\x00index/"
 // no longer has are dropped. A dropped index must not stay, since nobody keeps
 // it up to date until a later version may declare it again.
 func reindex(db *bolt.DB) (err error) {
-	defer recoverCorrupt(&err)
+	defer RecoverCorrupt(&err)
 	var missing []*space
 	var stale []string
 	err = db.View(func(tx *bolt.Tx) error {
@@ -227,9 +227,9 @@ func eachIn(b *bolt.Bucket, space string, fn func(k, v []byte)) {
 	}
 }
 
-// recoverCorrupt returns a *Corrupt panic as an error, where there is no machine
+// RecoverCorrupt is deferred, and returns a *Corrupt panic as an error, where there is no machine
 // above to recover it.
-func recoverCorrupt(err *error) {
+func RecoverCorrupt(err *error) {
 	if p := recover(); p != nil {
 		c, ok := p.(*Corrupt)
 		if !ok {

@@ -110,7 +110,7 @@ func (m *Measured) Write(w io.Writer) error {
 
 // stream writes the body to w, and then what trailer returns.
 func (sn *Snapshot) stream(w io.Writer, header []byte, trailer func() []byte) (err error) {
-	defer recoverCorrupt(&err)
+	defer RecoverCorrupt(&err)
 	if len(header) > maxHeader {
 		return fmt.Errorf("store: a snapshot header of %d bytes, at most %d are allowed", len(header), maxHeader)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
+	"github.com/akfldk1028/stoker/internal/local"
 	"github.com/akfldk1028/stoker/internal/picture"
 	"github.com/akfldk1028/stoker/internal/show"
 )
@@ -237,12 +238,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		return nil
 	}
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return local.Pause(ctx, d)
 }
 
 // errTooLarge ends a download that would not fit.
