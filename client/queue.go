@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"net/http"
 	"net/url"
@@ -86,6 +87,7 @@ type ItemResult struct {
 // ResultReport is how items of a lease ended.
 type ResultReport struct {
 	Results []ItemResult `json:"results" limit:"required,min=1,max=64,dive"`
+	Next    *Poll        `json:"next,omitzero" limit:"dive"` // asks for more work in the same call, without waiting: wait_s is ignored
 }
 
 // Receipt answers results.
@@ -93,6 +95,7 @@ type Receipt struct {
 	Processed  int    `json:"processed"`
 	Duplicates int    `json:"duplicates"`
 	JobStatus  Status `json:"job_status"`
+	Next       *Work  `json:"next,omitzero"` // what the report's poll was granted; if there is none, poll as usual, under a new poll_id
 }
 
 // Session opens the worker's session; a repeated one with the same BootID is the same. An older cluster refuses with 404 or 405,
@@ -125,7 +128,15 @@ func itemProgress(all []Progress) (out []ItemProgress) {
 // Results reports items. It is sent to all nodes in turn until one acknowledges or refuses it, for as long as ctx lives: a result
 // is dear, and counts once however often it is sent.
 func (q *Queue) Results(ctx context.Context, leaseID string, results ...ItemResult) (receipt Receipt, err error) {
-	body := ResultReport{Results: results}
+	return q.Report(ctx, leaseID, ResultReport{Results: results})
+}
+
+// Report is Results that may carry the next poll, which saves a round trip. An older cluster ignores the poll.
+func (q *Queue) Report(ctx context.Context, leaseID string, body ResultReport) (receipt Receipt, err error) {
+	if body.Next != nil && body.Next.PollID == "" {
+		body.Next = new(*body.Next)
+		body.Next.PollID = rand.Text() // a repeated report must find the same grant
+	}
 	r := q.post(leasePath(leaseID, "results"), body)
 	r.patience = forever
 	_, _, err = q.client.call(ctx, r, &receipt)

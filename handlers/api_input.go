@@ -218,7 +218,7 @@ func (all bounds) check(v reflect.Value, within []string, s *said, wrong *flaws)
 			f = f.Elem()
 		}
 		at := append(within[:len(within):len(within)], b.name)
-		if f.Kind() == reflect.Pointer || !b.filled && f.IsZero() {
+		if f.Kind() == reflect.Pointer || (!b.filled || within != nil) && f.IsZero() {
 			missing := b.required && !s.names(at)
 			wrong.unless(!missing, strings.Join(at, "."), "is required")
 			if missing || !b.required {

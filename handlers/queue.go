@@ -58,6 +58,7 @@ var queueRoutes = []route{
 	}),
 	on("POST", "/queue/leases/{lease_id}/results", worker, 200, (*Server).results, &spec{
 		id: "results", summary: "Report items of a lease", waits: true,
+		about: "With `next`, the answer brings the next lease if work is ready now. A refused report brings none.",
 		example: `{"results": [{"idx": 0, "status": "done",
 			"output_key": "outputs/u_a2b3c4d5e6f7g2h3i4j5/j_a2b3c4d5e6f7g2h3i4j5/0_result.png"}, {"idx": 1, "status": "failed",
 			"error": "CUDA out of memory", "cause": "oom"}]}`,
@@ -137,14 +138,11 @@ const directiveRun = "run"
 // nothing, since fences decide who holds what, and a worker whose session a
 // restore or a second start has ended would have to stop working to open another.
 func (s *Server) lease(c *call, in client.Poll) (any, error) {
-	var wrong flaws
-	for _, id := range in.Held {
-		leaseNamed(&wrong, "held", id)
-	}
-	if err := wrong.refusal(); err != nil {
+	want, err := c.wantOf(in)
+	if err != nil {
 		return nil, err
 	}
-	a, err := s.park(c, in)
+	a, err := s.park(c, in, want)
 	switch {
 	case err != nil:
 		return nil, err
@@ -156,10 +154,24 @@ func (s *Server) lease(c *call, in client.Poll) (any, error) {
 	return client.NoWork{Directive: client.Directive(a.Directive), Lost: lost(c.local(), in), Skipped: a.Skipped}, nil
 }
 
+// wantOf checks a poll and puts it as the machine takes it.
+func (c *call) wantOf(in client.Poll) (fsm.Want, error) {
+	var wrong flaws
+	for _, id := range in.Held {
+		leaseNamed(&wrong, "held", id)
+	}
+	reads, err := readsOf(in.Reads, in.MaxMegapixels)
+	want := fsm.Want{Worker: in.WorkerID, Poll: in.PollID, Presets: in.Presets, Loaded: in.Loaded, Max: in.MaxItems, Token: c.holder, Reads: reads}
+	if in.FreeSlots > 0 {
+		want.Max = min(want.Max, in.FreeSlots)
+	}
+	return want, cmp.Or(wrong.refusal(), err)
+}
+
 // park waits at the queue for as long as the worker wants. A node that is leaving
 // answers that there is nothing, one that is to be left alone refuses the next as
 // well: the worker finds another.
-func (s *Server) park(c *call, in client.Poll) (queue.Answer, error) {
+func (s *Server) park(c *call, in client.Poll, want fsm.Want) (queue.Answer, error) {
 	began, wait := time.Now(), time.Duration(in.WaitS)*time.Second
 	if err := s.away(); err != nil {
 		return queue.Answer{}, err
@@ -173,14 +185,6 @@ func (s *Server) park(c *call, in client.Poll) (queue.Answer, error) {
 		return queue.Answer{}, revoked
 	}
 	defer s.count.park(parkedPoll)()
-	reads, err := readsOf(in.Reads, in.MaxMegapixels)
-	if err != nil {
-		return queue.Answer{}, err
-	}
-	want := fsm.Want{Worker: in.WorkerID, Poll: in.PollID, Presets: in.Presets, Loaded: in.Loaded, Max: in.MaxItems, Token: c.holder, Reads: reads}
-	if in.FreeSlots > 0 {
-		want.Max = min(want.Max, in.FreeSlots)
-	}
 	a, err := s.cfg.Queue.Poll(ctx, want, wait)
 	if context.Cause(parked) == errRevoked && a.Grant == nil {
 		return a, revoked
@@ -232,10 +236,10 @@ const batchConcurrency = 4
 
 // workOf renders a grant: what process_job(message) of the existing worker takes, and URLs for those who need no storage client. The
 // time it states is that to first contact, which is short: a worker that paces its heartbeats by ttl_s is in time for it.
-func workOf(c *call, g *fsm.Grant, lost []string) (any, error) {
+func workOf(c *call, g *fsm.Grant, lost []string) (*client.Work, error) {
 	ttl := time.Duration(c.local().FirstContact())
 	links, j := c.links(), g.Job
-	m := client.Work{Lost: lost, Directive: directiveRun, Grant: client.Grant{
+	m := &client.Work{Lost: lost, Directive: directiveRun, Grant: client.Grant{
 		LeaseID: g.Lease.ID(), Fence: g.Lease.Fence, Attempt: g.Lease.Attempt, ExpiresAt: inTime(ttl), TTLS: int(ttl / time.Second),
 		JobID: j.ID, UserID: j.User, Preset: j.Preset, Concepts: conceptsOf(j.Concepts), Protect: j.Protect,
 		Items:             make([]client.GrantItem, 0, len(g.Lease.Held)),
@@ -382,8 +386,42 @@ func (s *Server) results(c *call, in with[leaseID, client.ResultReport]) (out cl
 	if err := c.located("", cmd.Fence, cmd.Results); err != nil {
 		return out, err
 	}
+	if in.Body.Next != nil {
+		return s.reportAndPoll(c, cmd, *in.Body.Next)
+	}
+	return c.report(cmd)
+}
+
+func (c *call) report(cmd fsm.Report) (client.Receipt, error) {
 	a, err := apply(c, cmd)
 	return client.Receipt{Processed: a.Processed, Duplicates: a.Duplicates, JobStatus: client.Status(a.JobStatus)}, err
+}
+
+// usualItems is Poll's max_items where it is left out. Only a body's top level gets usual values from its tags.
+const usualItems = 16
+
+// reportAndPoll has both on their way at once, so that they can share a commit. The receipt never waits for work, and does not fail
+// for the poll's sake.
+func (s *Server) reportAndPoll(c *call, cmd fsm.Report, next client.Poll) (client.Receipt, error) {
+	next.WaitS, next.MaxItems = 0, cmp.Or(next.MaxItems, usualItems)
+	want, err := c.wantOf(next)
+	if err != nil {
+		return client.Receipt{}, err
+	}
+	granted := make(chan *fsm.Grant, 1)
+	go func() {
+		a, _ := s.park(c, next, want) // the worker's next poll hears why there is nothing
+		granted <- a.Grant
+	}()
+	receipt, err := c.report(cmd)
+	switch g := <-granted; {
+	case g == nil:
+	case err == nil:
+		receipt.Next, _ = workOf(c, g, lost(c.local(), next)) // a grant that nobody hears of runs out, as when an answer is lost
+	default:
+		_, _ = node.Apply(c, s.node, fsm.Release{Fence: g.Lease.Fence, Reason: string(fsm.Drain)}, node.By(c.by)) // likewise
+	}
+	return receipt, err
 }
 
 // release gives work back.

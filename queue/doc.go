@@ -35,9 +35,6 @@
 //     with 256 of them, read and looked up on every node.
 //   - one Lease entry per worker: with a thousand idle workers a burst of items
 //     would queue a thousand entries behind each other.
-//   - a report that carries the next poll: it saves 15 % of less than a millisecond for
-//     work that takes seconds, and a refused report would strand the poll's grant.
-//     The SDKs poll for all free slots at once.
 //   - a heap of lease deadlines: renewals move every deadline all the time, so
 //     the book is looked through when its earliest deadline comes; a few
 //     thousand leases take microseconds.

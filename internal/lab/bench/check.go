@@ -71,7 +71,7 @@ func (c *Check) recorded() (ratios map[string]float64, err error) {
 // checked are the scenarios, in the table's order.
 func checked() []scenario {
 	return []scenario{
-		creating(false, false), creating(true, true), callingBack(checkItems), granting(checkItems), living(),
+		creating(false, false), creating(true, true), callingBack(checkItems), granting(checkItems, false), living(),
 		reading("linearizable"), reading("stale"), mixing(10),
 	}
 }

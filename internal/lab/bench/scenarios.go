@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/lab/drive"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
@@ -155,6 +156,7 @@ func callingBack(items int) scenario {
 type Grants struct {
 	Speed
 	Stocked
+	Next bool `help:"Each report carries the next poll: one call an item. The other servers still get two."`
 }
 
 // Help says what is measured.
@@ -167,20 +169,27 @@ func (*Grants) Help() string {
 // Run measures and prints.
 func (c *Grants) Run(ctx context.Context, out io.Writer) error {
 	c.stocked = c.Items
-	return c.run(ctx, out, granting(c.Items))
+	return c.run(ctx, out, granting(c.Items, c.Next))
 }
 
-func granting(items int) scenario {
+func granting(items int, next bool) scenario {
 	return scenario{"grants", bareCall{"POST", rig.Polls(1)[0], 1500}, func(ctx context.Context, r *rig.Rig, clients int) (drive.Do, int, error) {
 		people, err := r.People(ctx, min(clients, 64))
 		if err != nil {
 			return nil, 0, err
 		}
-		if _, err := r.Stock(ctx, people, items, jobSize); err != nil {
+		stock := items
+		if next {
+			stock += clients + jobSize // each holds one more than it has reported
+		}
+		if _, err := r.Stock(ctx, people, stock, jobSize); err != nil {
 			return nil, 0, err
 		}
-		polls := rig.Polls(clients)
-		return func(_ context.Context, client int) error { return r.Work(client, polls[client]) }, items, nil
+		polls, held := rig.Polls(clients), make([]*client.Work, clients)
+		return func(_ context.Context, i int) (err error) {
+			held[i], err = r.WorkOn(i, held[i], polls[i], next)
+			return err
+		}, items, nil
 	}}
 }
 

@@ -32,7 +32,7 @@ func TestSpeed_scenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	for _, what := range []scenario{creating(true, true), callingBack(100), granting(100), living(), reading("linearizable"), reading("index"), mixing(10)} {
+	for _, what := range []scenario{creating(true, true), callingBack(100), granting(100, false), living(), reading("linearizable"), reading("index"), mixing(10), granting(100, true)} {
 		prepare := what.prepare
 		what.prepare = func(ctx context.Context, r *rig.Rig, clients int) (drive.Do, int, error) {
 			do, _, err := prepare(ctx, r, clients)

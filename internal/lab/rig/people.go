@@ -137,11 +137,24 @@ func Polls(n int) (bodies [][]byte) {
 
 // Work takes one item and reports it as done.
 func (r *Rig) Work(node int, poll []byte) error {
-	var grant client.Grant
-	if err := r.Wire.Call(node, "POST", "/queue/lease", r.Where.WorkerToken, poll, &grant); err != nil {
-		return err
-	}
-	body := fmt.Appendf(nil, `{"results":[{"idx":%d,"status":"done"}]}`, grant.Items[0].Idx)
-	_, err := r.Wire.Exchange(node, "POST", "/queue/leases/"+grant.LeaseID+"/results", r.Where.WorkerToken, body)
+	_, err := r.WorkOn(node, nil, poll, false)
 	return err
+}
+
+// WorkOn is Work that takes no item if it holds one. With next, the report carries the poll, and it returns what that was granted.
+func (r *Rig) WorkOn(node int, held *client.Work, poll []byte, next bool) (*client.Work, error) {
+	if held == nil {
+		held = new(client.Work)
+		if err := r.Wire.Call(node, "POST", "/queue/lease", r.Where.WorkerToken, poll, held); err != nil {
+			return nil, err
+		}
+	}
+	path, body := "/queue/leases/"+held.LeaseID+"/results", fmt.Appendf(nil, `{"results":[{"idx":%d,"status":"done"}]`, held.Items[0].Idx)
+	if !next {
+		_, err := r.Wire.Exchange(node, "POST", path, r.Where.WorkerToken, append(body, '}'))
+		return nil, err
+	}
+	var receipt client.Receipt
+	err := r.Wire.Call(node, "POST", path, r.Where.WorkerToken, fmt.Appendf(body, `,"next":%s}`, poll), &receipt)
+	return receipt.Next, err
 }
