@@ -85,7 +85,8 @@ func (tx *Tx) add(t *space, k Key, val []byte) {
 		tx.write(r, val)
 		return
 	}
-	tx.set(t, k, val)
+	tx.live.add(t, k, val)
+	tx.wrote = true
 	if !t.apart {
 		tx.changed.put(t.prefix, k, nil, val)
 	}

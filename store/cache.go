@@ -20,9 +20,11 @@ type Cache[V any] struct {
 	table *Table[V]
 	rows  sync.Map // Key → *cached[V]
 	count atomic.Int64
+	last  atomic.Pointer[cached[V]] // most caches are asked for one row
 }
 
 type cached[V any] struct {
+	key   Key
 	raw   []byte
 	value V
 	seen  atomic.Uint64 // the last version of a view that had this row: its like need not look it up
@@ -33,22 +35,39 @@ func NewCache[V any](t *Table[V]) *Cache[V] { return &Cache[V]{table: t} }
 
 // Get is Table.Get, but for what is said above: nobody may change what the value leads to.
 func (c *Cache[V]) Get(r Reader, k Key) (V, bool) {
+	if v := c.Find(r, k); v != nil {
+		return *v, true
+	}
+	var none V
+	return none, false
+}
+
+// Find is Get without a copy of the value; nil if there is none.
+func (c *Cache[V]) Find(r Reader, k Key) *V {
 	version := r.version()
 	if version != 0 {
-		if known, ok := c.rows.Load(k); ok && known.(*cached[V]).seen.Load() == version {
-			return known.(*cached[V]).value, true
+		if known := c.known(k); known != nil && known.seen.Load() == version {
+			return &known.value
 		}
 	}
 	raw := r.get(c.table.space, k)
 	if raw == nil {
-		var none V
-		return none, false
+		return nil
 	}
 	row := c.decode(k, raw)
 	if version != 0 {
 		row.seen.Store(version)
 	}
-	return row.value, true
+	return &row.value
+}
+
+func (c *Cache[V]) known(k Key) *cached[V] {
+	if last := c.last.Load(); last != nil && last.key == k {
+		return last
+	}
+	known, _ := c.rows.Load(k)
+	row, _ := known.(*cached[V])
+	return row
 }
 
 // Scan is Table.Scan, likewise.
@@ -63,16 +82,17 @@ func (c *Cache[V]) Scan(r Reader, prefix Key) iter.Seq2[Key, V] {
 }
 
 func (c *Cache[V]) decode(k Key, raw []byte) *cached[V] {
-	known, ok := c.rows.Load(k)
-	if ok && bytes.Equal(known.(*cached[V]).raw, raw) {
-		return known.(*cached[V])
+	known := c.known(k)
+	if known != nil && bytes.Equal(known.raw, raw) {
+		return known
 	}
-	row := &cached[V]{raw: slices.Clone(raw), value: c.table.decode(k, raw)} // raw is the file's, and goes with the reader
-	if !ok && c.count.Add(1) > cacheRows {
+	row := &cached[V]{key: k, raw: slices.Clone(raw), value: c.table.decode(k, raw)} // raw is the file's, and goes with the reader
+	if known == nil && c.count.Add(1) > cacheRows {
 		c.rows.Clear()
 		c.count.Store(1)
 	}
 	c.rows.Store(k, row)
+	c.last.Store(row)
 	return row
 }
 

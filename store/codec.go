@@ -2,9 +2,11 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"reflect"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -124,6 +126,7 @@ type field struct {
 	key                 uint64
 	offset              uintptr
 	omitEmpty, omitZero bool
+	word, text          bool // an integer of 64 bits, a string: most fields are one of the two, and take no call of their own
 }
 
 func layoutOf(t reflect.Type) *layout {
@@ -182,6 +185,7 @@ func structLayout(t reflect.Type, depth int) *layout {
 		if f.omitZero && f.kind != reflect.Struct {
 			return &layout{}
 		}
+		f.word, f.text = (f.kind == reflect.Int || f.kind == reflect.Uint) && f.size == 8, f.kind == reflect.String
 		l.fields = append(l.fields, f)
 	}
 	sort.Slice(l.fields, func(i, j int) bool { return l.fields[i].key < l.fields[j].key })
@@ -189,8 +193,20 @@ func structLayout(t reflect.Type, depth int) *layout {
 }
 
 func appendValue(b []byte, v any) (_ []byte, ok bool) {
-	if v == nil {
+	switch v := v.(type) {
+	case nil:
 		return append(b, cborNull), true
+	case string:
+		return appendText(b, v), true
+	case int:
+		return appendInt(b, int64(v)), true
+	case int64:
+		return appendInt(b, v), true
+	}
+	if p := reflect.ValueOf(v); p.Kind() == reflect.Pointer && !p.IsNil() {
+		if l := layoutOf(p.Type()); l.kind == reflect.Pointer {
+			return l.elem.append(b, p.UnsafePointer())
+		}
 	}
 	addressable := reflect.New(reflect.TypeOf(v))
 	addressable.Elem().Set(reflect.ValueOf(v))
@@ -198,9 +214,14 @@ func appendValue(b []byte, v any) (_ []byte, ok bool) {
 }
 
 func appendHead(b []byte, major byte, n uint64) []byte {
-	switch {
-	case n < 24:
+	if n < 24 {
 		return append(b, major|byte(n))
+	}
+	return appendLongHead(b, major, n)
+}
+
+func appendLongHead(b []byte, major byte, n uint64) []byte {
+	switch {
 	case n <= math.MaxUint8:
 		return append(b, major|24, byte(n))
 	case n <= math.MaxUint16:
@@ -209,6 +230,13 @@ func appendHead(b []byte, major byte, n uint64) []byte {
 		return binary.BigEndian.AppendUint32(append(b, major|26), uint32(n))
 	}
 	return binary.BigEndian.AppendUint64(append(b, major|27), n)
+}
+
+func appendInt(b []byte, n int64) []byte {
+	if n < 0 {
+		return appendHead(b, cborNegative, ^uint64(n))
+	}
+	return appendHead(b, cborUint, uint64(n))
 }
 
 func appendText(b []byte, s string) []byte {
@@ -222,12 +250,10 @@ func (l *layout) append(b []byte, p unsafe.Pointer) (_ []byte, ok bool) {
 		return b, false
 	case reflect.Bool:
 		return append(b, cborFalse+byte(l.load(p))), true
-	case reflect.Int, reflect.Uint:
-		n := l.load(p)
-		if l.kind == reflect.Int && int64(n) < 0 {
-			return appendHead(b, cborNegative, ^n), true
-		}
-		return appendHead(b, cborUint, n), true
+	case reflect.Int:
+		return appendInt(b, int64(l.load(p))), true
+	case reflect.Uint:
+		return appendHead(b, cborUint, l.load(p)), true
 	case reflect.String:
 		return appendText(b, *(*string)(p)), true
 	case reflect.Struct:
@@ -262,19 +288,33 @@ func (l *layout) appendStruct(b []byte, p unsafe.Pointer) (_ []byte, ok bool) {
 	for i := range l.fields {
 		f := &l.fields[i]
 		fv := unsafe.Add(p, f.offset)
-		if f.omitEmpty && f.empty(fv) || f.omitZero && f.at(fv).IsZero() {
+		switch {
+		case f.word && *(*int64)(fv) >= 0:
+			if f.omitEmpty && *(*uint64)(fv) == 0 {
+				continue
+			}
+			b = appendHead(appendHead(b, cborUint, f.key), cborUint, *(*uint64)(fv))
+		case f.text:
+			if f.omitEmpty && *(*string)(fv) == "" {
+				continue
+			}
+			b = appendText(appendHead(b, cborUint, f.key), *(*string)(fv))
+		case f.omitEmpty && f.empty(fv) || f.omitZero && f.at(fv).IsZero():
 			continue
-		}
-		if b, ok = f.append(appendHead(b, cborUint, f.key), fv); !ok {
-			return b, false
+		default:
+			if b, ok = f.append(appendHead(b, cborUint, f.key), fv); !ok {
+				return b, false
+			}
 		}
 		n++
 	}
-	head := appendHead(make([]byte, 0, 9), cborMap, n)
-	if len(head) > 1 {
-		b = append(b, head[1:]...)
-		copy(b[start+len(head):], b[start+1:])
+	if n < 24 {
+		b[start] = cborMap | byte(n)
+		return b, true
 	}
+	head := appendHead(make([]byte, 0, 9), cborMap, n)
+	b = append(b, head[1:]...)
+	copy(b[start+len(head):], b[start+1:])
 	copy(b[start:], head)
 	return b, true
 }
@@ -310,6 +350,14 @@ func (l *layout) appendMap(b []byte, v reflect.Value) (_ []byte, ok bool) {
 	if b = appendHead(b, cborMap, uint64(n)); n == 0 {
 		return b, true
 	}
+	switch m := v.Interface().(type) {
+	case map[string]any:
+		return appendPairs(b, m, appendValue)
+	case map[string]int:
+		return appendPairs(b, m, func(b []byte, n int) ([]byte, bool) { return appendInt(b, int64(n)), true })
+	case map[string]uint64:
+		return appendPairs(b, m, func(b []byte, n uint64) ([]byte, bool) { return appendHead(b, cborUint, n), true })
+	}
 	key, val := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	start, pairs := len(b), make([]string, 0, 8)
 	for it := v.MapRange(); it.Next(); {
@@ -325,6 +373,21 @@ func (l *layout) appendMap(b []byte, v reflect.Value) (_ []byte, ok bool) {
 		b = append(b, p...)
 	}
 	return b, true
+}
+
+// appendPairs encodes the maps of the busiest rows without reflection.
+func appendPairs[V any](b []byte, m map[string]V, value func([]byte, V) ([]byte, bool)) (_ []byte, ok bool) {
+	keys := make([]string, 0, 8)
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }) // as their encodings sort
+	for _, k := range keys {
+		if b, ok = value(appendText(b, k), m[k]); !ok {
+			break
+		}
+	}
+	return b, ok
 }
 
 // decode fills the zero value at p. If it reports false, that is zero again and the library must decide.
@@ -435,11 +498,30 @@ func (d *decoder) value(l *layout, p unsafe.Pointer) bool {
 // fields takes known keys in ascending order, and so none twice.
 func (d *decoder) fields(fields []field, p unsafe.Pointer, n uint64) bool {
 	for range n {
-		major, key, ok := d.head()
+		key := uint64(0)
+		if d.at < len(d.raw) && d.raw[d.at] < 24 {
+			key = uint64(d.raw[d.at])
+			d.at++
+		} else if major, long, ok := d.head(); ok && major == cborUint {
+			key = long
+		} else {
+			return false
+		}
 		for len(fields) > 0 && fields[0].key != key {
 			fields = fields[1:]
 		}
-		if !ok || major != cborUint || len(fields) == 0 || !d.value(fields[0].layout, unsafe.Add(p, fields[0].offset)) {
+		if len(fields) == 0 || d.at >= len(d.raw) {
+			return false
+		}
+		f, rest := &fields[0], d.raw[d.at:]
+		switch fv := unsafe.Add(p, f.offset); {
+		case f.word && rest[0] < 24:
+			*(*uint64)(fv) = uint64(rest[0])
+			d.at++
+		case f.word && rest[0] == 27 && len(rest) > 8 && rest[1] < 0x80:
+			*(*uint64)(fv) = binary.BigEndian.Uint64(rest[1:])
+			d.at += 9
+		case !d.value(f.layout, fv):
 			return false
 		}
 		fields = fields[1:]
@@ -460,7 +542,35 @@ func (d *decoder) elements(l *layout, p unsafe.Pointer, n int) bool {
 	return true
 }
 
+// decodeCounts is pairs for the maps of the busiest rows, without reflection.
+func decodeCounts[N int | uint64](d *decoder, into *map[string]N, n int) bool {
+	*into = make(map[string]N, n)
+	for range n {
+		major, size, ok := d.head()
+		key, whole := d.text(size)
+		sign, count, counted := d.head()
+		if !ok || !whole || !counted || major != cborText || sign > cborNegative {
+			return false
+		}
+		v := N(count)
+		if v < 0 || uint64(v) != count || sign == cborNegative && ^v >= 0 {
+			return false
+		}
+		if sign == cborNegative {
+			v = ^v
+		}
+		(*into)[key] = v
+	}
+	return len(*into) == n
+}
+
 func (d *decoder) pairs(elem *layout, v reflect.Value, n int) bool {
+	switch v.Type() {
+	case reflect.TypeFor[map[string]int]():
+		return decodeCounts(d, (*map[string]int)(unsafe.Pointer(v.UnsafeAddr())), n)
+	case reflect.TypeFor[map[string]uint64]():
+		return decodeCounts(d, (*map[string]uint64)(unsafe.Pointer(v.UnsafeAddr())), n)
+	}
 	v.Set(reflect.MakeMapWithSize(v.Type(), n))
 	key, val := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
 	for range n {

@@ -37,16 +37,17 @@ func rowDigest(prefix string, k Key, val []byte) Digest {
 }
 
 // Add adds what another sum holds.
-func (d *Digest) Add(o Digest) { d.each(o, bits.Add64) }
+func (d *Digest) Add(o Digest) { d.add(&o, 0) }
 
 // Remove takes away what another sum holds.
-func (d *Digest) Remove(o Digest) { d.each(o, bits.Sub64) }
+func (d *Digest) Remove(o Digest) { d.add(&o, math.MaxUint64) }
 
-func (d *Digest) each(o Digest, op func(x, y, carry uint64) (uint64, uint64)) {
-	carry := uint64(0)
+// add adds o, or its two's complement if all bits of flip are set.
+func (d *Digest) add(o *Digest, flip uint64) {
+	carry := flip & 1
 	for i := 0; i < len(d); i += 8 {
 		var n uint64
-		n, carry = op(binary.LittleEndian.Uint64(d[i:]), binary.LittleEndian.Uint64(o[i:]), carry)
+		n, carry = bits.Add64(binary.LittleEndian.Uint64(d[i:]), binary.LittleEndian.Uint64(o[i:])^flip, carry)
 		binary.LittleEndian.PutUint64(d[i:], n)
 	}
 }

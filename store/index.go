@@ -109,14 +109,15 @@ func (x *Index[V]) move(tx *Tx, k Key, old V, had bool, v V, has bool) {
 }
 
 func (tx *Tx) moved(x *space, k Key, from, to []Key) {
+	tx.check()
 	for _, p := range from {
 		if !slices.Contains(to, p) {
 			tx.set(x, position(p, k), nil)
 		}
 	}
-	for _, p := range to {
-		if !slices.Contains(from, p) {
-			tx.set(x, position(p, k), primarySize(k))
+	for i, p := range to {
+		if !slices.Contains(from, p) && !slices.Contains(to[:i], p) {
+			tx.live.add(x, position(p, k), primarySize(k))
 		}
 	}
 }

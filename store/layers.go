@@ -42,6 +42,9 @@ func (l *layers) of(s *space) section {
 func hold(r Reader, s *space) section {
 	l := r.read(s)
 	c := l.of(s)
+	if l.writing && c.live != nil && c.live.log != nil {
+		c.live = l.live.writable(s) // skips belong to ordered trees
+	}
 	if c.held = l.writing && c.live != nil && c.live.owner == l.live.id; c.held {
 		c.live.walks++
 	}
@@ -83,7 +86,7 @@ func (r *run) seek(t *tree, in interval, backward bool) {
 	if t == nil {
 		return
 	}
-	switch r.tree = t.rows.Iter(); {
+	switch r.tree = t.ordered().Iter(); {
 	case !backward:
 		r.ok = r.tree.Seek(in.lo)
 	case !in.open && r.tree.Seek(in.hi):
@@ -110,8 +113,8 @@ func (r *run) advance(s *space, backward bool) {
 // scan merges the layers' rows of an interval, descending if backward is set.
 func (c section) scan(in interval, backward bool, yield func(Key, []byte) bool) {
 	lo, tombstones, learning := in.lo, 0, c.held && !backward
-	if i := c.live.skipFrom(lo); i >= 0 {
-		in.lo = c.live.skips[i].hi
+	if skip := c.live.skipAfter(lo); skip.holds(lo) {
+		in.lo = skip.hi
 	}
 	file := c.base.cursors.Get().(*cursor)
 	defer c.base.cursors.Put(file)
@@ -136,7 +139,9 @@ func (c section) scan(in interval, backward bool, yield func(Key, []byte) bool) 
 		if val == nil {
 			tombstones++
 		} else if learning { // before the loop's body can write
-			c.live.found(lo, key, tombstones)
+			if tombstones >= skipWorth {
+				c.live.found(lo, key)
+			}
 			learning = false
 		}
 		if val != nil && !yield(key, val) {

@@ -2,6 +2,8 @@ package store
 
 import (
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/tidwall/btree"
@@ -29,19 +31,54 @@ type overlay struct {
 
 // tree is an overlay's rows of one space.
 type tree struct {
-	rows  *btree.Map[Key, []byte]
+	rows  *btree.Map[Key, []byte] // nil: they are in log
+	log   *rowLog
 	owner uint64 // the overlay that may change it
 	walks int    // of the owner's transaction: while one is open, a write goes to a copy
 
-	// skips have no row in any layer, and each begins where a walk did. A queue loses rows at its head, and until the next flush
-	// every walk would step over all their tombstones again.
-	skips []interval
+	// skips are intervals that have no row in any layer, as lower ends by upper ends; no two overlap. A queue loses rows at its
+	// head, and until the next flush every walk would step over all their tombstones again.
+	skips *btree.Map[Key, Key]
+}
+
+// rowLog holds new rows in the order they came, until somebody reads them. Histories, ledgers and their like are seldom read before
+// their flush, and to sort them once costs less than to copy a path of a tree for each.
+type rowLog struct {
+	rows []loggedRow  // the logs of later overlays append to the same array
+	read *atomic.Bool // shared with those logs: the next write goes to an ordered map
+	once sync.Once
+	tree *btree.Map[Key, []byte]
+}
+
+type loggedRow struct {
+	key Key
+	val []byte
+}
+
+// ordered returns the rows as an ordered map.
+func (t *tree) ordered() *btree.Map[Key, []byte] {
+	l := t.log
+	if l == nil {
+		return t.rows
+	}
+	l.once.Do(func() {
+		l.read.Store(true)
+		order := make([]int, len(l.rows))
+		for i := range order {
+			order[i] = i
+		}
+		slices.SortFunc(order, func(a, b int) int { return strings.Compare(string(l.rows[a].key), string(l.rows[b].key)) })
+		l.tree = btree.NewMap[Key, []byte](overlayDegree)
+		for _, i := range order {
+			l.tree.Load(l.rows[i].key, l.rows[i].val)
+		}
+	})
+	return l.tree
 }
 
 const (
 	rowCost   = 48 // what a row occupies in memory and in a bbolt page beside its own bytes
-	maxSkips  = 8  // every write looks at all of them
-	skipWorth = 8  // tombstones
+	skipWorth = 4  // tombstones
 )
 
 var overlayIDs atomic.Uint64
@@ -60,24 +97,54 @@ func (o *overlay) tree(s *space) *tree {
 	return o.trees[s.id]
 }
 
-// writable returns a tree that no other overlay and no walk sees.
+func (o *overlay) own(s *space, t *tree) *tree {
+	o.trees = append(o.trees, make([]*tree, max(0, s.id+1-len(o.trees)))...)
+	t.owner, o.trees[s.id] = o.id, t
+	return t
+}
+
+// writable returns an ordered tree that no other overlay and no walk sees.
 func (o *overlay) writable(s *space) *tree {
 	t := o.tree(s)
 	switch {
 	case t == nil:
-		o.trees = append(o.trees, make([]*tree, max(0, s.id+1-len(o.trees)))...)
-		o.trees[s.id] = &tree{rows: btree.NewMap[Key, []byte](overlayDegree), owner: o.id}
-	case t.owner != o.id || t.walks > 0:
-		o.trees[s.id] = &tree{rows: t.rows.Copy(), owner: o.id, skips: slices.Clone(t.skips)}
+		return o.own(s, &tree{rows: btree.NewMap[Key, []byte](overlayDegree)})
+	case t.owner == o.id && t.walks == 0 && t.log == nil:
+		return t
+	case t.skips == nil:
+		return o.own(s, &tree{rows: t.ordered().Copy()})
 	}
-	return o.trees[s.id]
+	return o.own(s, &tree{rows: t.ordered().Copy(), skips: t.skips.Copy()})
+}
+
+// add is set of a row that no layer has.
+func (o *overlay) add(s *space, k Key, val []byte) {
+	t := o.tree(s)
+	switch {
+	case t == nil:
+		t = o.own(s, &tree{log: &rowLog{read: new(atomic.Bool)}})
+	case t.log == nil || t.log.read.Load():
+		o.set(s, k, val)
+		return
+	case t.owner != o.id:
+		t = o.own(s, &tree{log: &rowLog{rows: t.log.rows, read: t.log.read}})
+	}
+	if len(t.log.rows) == cap(t.log.rows) {
+		t.log.rows = slices.Grow(t.log.rows, len(t.log.rows)) // append grows large slices by a quarter
+	}
+	t.log.rows = append(t.log.rows, loggedRow{k, val})
+	o.rows++
+	o.bytes += len(s.prefix) + len(k) + len(val) + rowCost
 }
 
 func (o *overlay) set(s *space, k Key, val []byte) {
 	t := o.writable(s)
-	for i, skip := range t.skips {
-		if val != nil && skip.holds(k) {
-			t.skips[i] = interval{lo: skip.lo, hi: k}
+	if val != nil {
+		if skip := t.skipAfter(k); skip.holds(k) {
+			t.skips.Delete(skip.hi)
+			if skip.lo < k {
+				t.skips.Set(k, skip.lo)
+			}
 		}
 	}
 	old, replaced := t.rows.Set(k, val)
@@ -99,7 +166,7 @@ func (o *overlay) remove(s *space, k Key) {
 func (o *overlay) each(fn func(s *space, k Key, val []byte) error) (err error) {
 	for _, s := range declaredSpaces() {
 		if t := o.tree(s); t != nil && err == nil {
-			t.rows.Scan(func(k Key, val []byte) bool {
+			t.ordered().Scan(func(k Key, val []byte) bool {
 				err = fn(s, k, val)
 				return err == nil
 			})
@@ -113,7 +180,7 @@ func (t *tree) get(k Key) ([]byte, bool) {
 	if t == nil {
 		return nil, false
 	}
-	return t.rows.Get(k)
+	return t.ordered().Get(k)
 }
 
 func (t *tree) has(k Key) bool {
@@ -121,19 +188,27 @@ func (t *tree) has(k Key) bool {
 	return ok
 }
 
-// skipFrom returns the index of the skip that begins at lo, or -1. t may be nil.
-func (t *tree) skipFrom(lo Key) int {
-	if t == nil {
-		return -1
+// skipAfter returns the first skip that ends after k, or an empty interval. t may be nil.
+func (t *tree) skipAfter(k Key) (skip interval) {
+	if t != nil && t.skips != nil {
+		t.skips.Ascend(k, func(hi, lo Key) bool {
+			if hi > k {
+				skip = interval{lo: lo, hi: hi}
+			}
+			return hi == k
+		})
 	}
-	return slices.IndexFunc(t.skips, func(s interval) bool { return s.lo == lo })
+	return skip
 }
 
-// found notes that a walk from lo came to its first row after so many tombstones.
-func (t *tree) found(lo, first Key, tombstones int) {
-	if i := t.skipFrom(lo); i >= 0 {
-		t.skips[i].hi = first
-	} else if tombstones >= skipWorth {
-		t.skips = append(t.skips[len(t.skips)/maxSkips:], interval{lo: lo, hi: first})
+// found notes that the first row from lo on is at first.
+func (t *tree) found(lo, first Key) {
+	if t.skips == nil {
+		t.skips = btree.NewMap[Key, Key](overlayDegree)
 	}
+	for skip := t.skipAfter(lo); skip.hi != "" && skip.hi <= first; skip = t.skipAfter(lo) { // none reaches over a row
+		lo = min(lo, skip.lo)
+		t.skips.Delete(skip.hi)
+	}
+	t.skips.Set(first, lo)
 }

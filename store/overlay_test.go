@@ -71,14 +71,15 @@ func TestFlush_NothingIsLeft(t *testing.T) {
 func TestOverlay_SkipsHideNoRow(t *testing.T) {
 	s := open(t, t.TempDir(), manual)
 	chance, rows, skipped := rand.New(rand.NewPCG(3, 4)), map[Key]uint64{}, 0
-	const queues = maxSkips + 2
+	const queues = 10
 	var under *overlay
 	var file *file
 	for round := range 1500 {
 		next, queue, aborted := maps.Clone(rows), Uint(chance.Uint64N(queues)), chance.IntN(8) == 0
 		err := s.Update(func(tx *Tx) error {
 			for range chance.IntN(6) {
-				for head := range counters.Scan(tx, queue) {
+				after := []Key{"", "", queue.Uint(chance.Uint64N(uint64(round + 1)))}[chance.IntN(3)] // skips meet and merge
+				for head := range counters.ScanAfter(tx, queue, after) {
 					counters.Delete(tx, head)
 					delete(next, head)
 					break
@@ -117,7 +118,7 @@ func TestOverlay_SkipsHideNoRow(t *testing.T) {
 		if _, n, _ := Sum(v, nil); n != len(rows) {
 			t.Fatalf("round %d: the digest is of %d rows, want %d", round, n, len(rows))
 		}
-		if v.live.tree(counters.space).skipFrom(queue) >= 0 {
+		if v.live.tree(counters.space).skipAfter(queue).holds(queue) {
 			skipped++
 		}
 		v.Close()
