@@ -254,5 +254,6 @@ func (n *Node) serveReadIndex(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusMisdirectedRequest)
 		return
 	}
+	n.announceCommit(index)
 	io.WriteString(w, strconv.FormatUint(index, 10))
 }

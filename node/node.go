@@ -60,7 +60,7 @@ type Node struct {
 	space     space
 	transport *transport
 	acks      *acks
-	spread    chan struct{} // of capacity 1: wakes spreadCommits
+	notice    *commitNotice
 	raft      *raft.Raft
 	machine   *fsm.Machine
 	applied   *progress
@@ -103,7 +103,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	c = c.withDefaults()
 	n := &Node{
-		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, spread: make(chan struct{}, 1),
+		cfg: c, log: c.Log, mux: http.NewServeMux(), leader: &leaderWatch{}, notice: newCommitNotice(),
 		began: time.Now(), unlocks: make(chan struct{}), peers: peers{fresh: freshFor * c.Timing.Probe, last: map[string]heard{}, clocks: map[string]clockReading{}},
 		roster: newRoster(c.Members), stale: make(chan struct{}, 1), gone: make(chan struct{}), orders: make(chan struct{}, 1),
 	}
@@ -113,7 +113,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.metrics, n.tracer = newMetrics(c.Metrics), c.Tracing.Tracer("stoker")
 	_, off := n.tracer.(noop.Tracer)
 	n.tracing = !off
-	n.acks = newAcks(func() { wake.Signal(n.spread) })
+	n.acks = newAcks(n.committing)
 	n.space = space{dir: c.Dir, least: c.MinFree, ask: c.disk, log: c.Log}
 	n.self = c.Members[slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == c.ID })]
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -269,7 +269,7 @@ func (n *Node) serve() {
 	}}
 	n.batcher = &batcher{
 		raft: n.raft, clock: n.clock, level: n.machine.Level, rows: n.machine.Rows, room: n.roomHere,
-		done: func() { wake.Signal(n.spread) }, metrics: n.metrics, settled: n.settled,
+		done: n.committing, metrics: n.metrics, settled: n.settled,
 	}
 	n.batcher.begin()
 	n.machine.Subscribe(n.tellMoves)
@@ -284,6 +284,7 @@ func (n *Node) serve() {
 	n.leading.Go(func() { n.lead.follow(n.ctx) })
 	n.WhileRunning(n.proposer.run)
 	n.WhileRunning(n.spreadCommits)
+	n.WhileRunning(n.delayCommits)
 	n.WhileRunning(n.watchSpace)
 	n.WhileRunning(n.followRoster)
 	n.wg.Go(n.stand)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,7 +47,7 @@ var (
 const Trust = time.Second
 
 // AtLeast sees what was applied up to index, in the epoch in which the index was
-// given out. The leader is not asked.
+// given out. It needs no answer from the leader.
 func AtLeast(index, epoch uint64) Consistency {
 	return Consistency{mode: atLeast, index: index, epoch: epoch}
 }
@@ -72,6 +73,9 @@ func (n *Node) Read(ctx context.Context, c Consistency) (*fsm.View, error) {
 		// Waiting does not help a node that knows a later epoch. One that knows an earlier one may be about to hear of the restore.
 		if is := peek(n, (*fsm.View).Epoch); is > c.epoch {
 			return nil, otherEpoch(c.epoch, is)
+		}
+		if index > n.raft.CommitIndex() {
+			n.reads.begin() // the leader announces its commit at once; the round's answer is not needed
 		}
 	} else {
 		var err error
@@ -308,22 +312,29 @@ type round struct {
 	err   error
 }
 
-// join waits for a round that begins after this call.
-func (s *rounds) join(ctx context.Context) (uint64, error) {
+// begin returns a round that begins after this call; nil after close.
+func (s *rounds) begin() *round {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.closed {
-		s.mu.Unlock()
-		return 0, errStopped
+		return nil
 	}
 	if s.next == nil {
 		s.next = &round{done: make(chan struct{})}
 	}
-	r := s.next
 	if !s.running {
 		s.running = true
 		s.wg.Go(s.loop)
 	}
-	s.mu.Unlock()
+	return s.next
+}
+
+// join waits for a round that begins after this call.
+func (s *rounds) join(ctx context.Context) (uint64, error) {
+	r := s.begin()
+	if r == nil {
+		return 0, errStopped
+	}
 	select {
 	case <-r.done:
 		return r.index, r.err
@@ -343,6 +354,7 @@ func (s *rounds) close() {
 // loop runs rounds while somebody waits for one.
 func (s *rounds) loop() {
 	for {
+		runtime.Gosched() // readers that have arrived join this round
 		s.mu.Lock()
 		r := s.next
 		s.next = nil
