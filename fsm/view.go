@@ -11,14 +11,17 @@ import (
 // copies, or copy what they give of a cache.
 type View struct {
 	*store.View
-	meta meta
+	meta *meta // the cache's
 }
 
 // View opens a view of what has been applied.
 func (m *Machine) View() *View { return viewOf(m.store.View()) }
 
 func viewOf(v *store.View) *View {
-	mt, _ := metaCache.Get(v, metaKey)
+	mt := metaCache.Find(v, metaKey)
+	if mt == nil {
+		mt = new(meta)
+	}
 	return &View{View: v, meta: mt}
 }
 

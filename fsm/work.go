@@ -173,7 +173,7 @@ func (c MendPayment) rows(v outlook) int {
 }
 
 func (c PurgeQueue) rows(v outlook) (n int) {
-	for _, id := range c.jobs(v, &v.meta, c.Limit) {
+	for _, id := range c.jobs(v, v.meta, c.Limit) {
 		if n += fewRows + closedBy(v, id); v.Level() >= 4 && n >= stepRows {
 			return n
 		}

@@ -14,12 +14,12 @@ func newID(prefix string) string {
 }
 
 // newJobID makes an identifier of newID's form that begins with the time, so that the rows of new jobs share pages in the state's
-// file: 25 bits of quarter seconds, which wrap after three months, and 75 bits of chance. Nothing may rely on the order.
+// file: 30 bits that count 8 ms each and wrap after three months, and 70 bits of chance. Nothing may rely on the order.
 func newJobID() string {
 	const letters = "234567abcdefghijklmnopqrstuvwxyz" // ascending
 	var id [20]byte
-	rand.Read(id[5:])
-	for i, now := 4, time.Now().UnixMilli()/250; i >= 0; i, now = i-1, now>>5 {
+	rand.Read(id[6:])
+	for i, now := 5, time.Now().UnixMilli()/8; i >= 0; i, now = i-1, now>>5 {
 		id[i] = byte(now)
 	}
 	for i, b := range id {
