@@ -71,7 +71,7 @@ func tellState(w Worker) string {
 func itemEffects(before, after *View, j Job) []string {
 	group := map[string][]int{}
 	for _, it := range after.Items(j.ID) {
-		was, _ := items.Get(before, itemKey(j.ID, it.Idx))
+		was, _ := before.Item(j.ID, it.Idx)
 		if now := standing(after, it); was.Status != "" && now != standing(before, was) {
 			group[now] = append(group[now], it.Idx)
 		}

@@ -163,7 +163,7 @@ func mayPut(r store.Reader, s Settings, level uint64, o Object) *Refusal {
 		}
 		return nil
 	}
-	it, found := items.Get(r, itemKey(job, idx))
+	it, found := j.item(r, idx)
 	switch {
 	case !found || o.Key != j.OutputKey(idx) && o.Key != j.PreviewKey(idx):
 		return Refuse(Forbidden, "job %s has no such output", j.ID)

@@ -409,7 +409,7 @@ func (c ConfirmOutside) apply(tx *Tx) (Job, error) {
 	}
 	for _, f := range c.Found {
 		if need := needOf(f.Kind, f.Pixels); need != "" && tx.level() >= 6 {
-			it, _ := items.Get(tx, itemKey(j.ID, f.Idx))
+			it, _ := j.item(tx, f.Idx)
 			it.Need = need
 			items.Put(tx.Tx, itemKey(j.ID, f.Idx), it)
 		}

@@ -132,7 +132,7 @@ func (c Callback) apply(tx *Tx) (CalledBack, error) {
 	if !ok {
 		return CalledBack{}, Refuse(JobNotFound, "no job %q", c.Job)
 	}
-	it, ok := items.Get(tx, itemKey(j.ID, c.Result.Idx))
+	it, ok := j.item(tx, c.Result.Idx)
 	switch {
 	case !ok:
 		return CalledBack{}, invalid("idx", "the job has items 0 to %d", j.Total-1)

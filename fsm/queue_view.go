@@ -223,7 +223,7 @@ func (v *View) Explain(id string) (Explanation, bool) {
 	}
 	e := Explanation{Job: j, ETA: -1, Timer: j.Deadline, Queues: map[string]int{}}
 	listed := map[uint64]bool{} // fences
-	for _, it := range items.Scan(v, store.Str(id)) {
+	for it := range j.items(v) {
 		switch it.Place {
 		case Ready:
 			e.Ready++

@@ -405,6 +405,9 @@ func (s *steps) heldJob(v *View, id string, j Job) {
 
 func (s *steps) heldItem(v *View, k store.Key, j Job) {
 	it, ok := items.Get(v, k)
+	if !ok && v.Level() >= 9 && (j.Status == Created || j.Status == Uploaded) {
+		return
+	}
 	if !ok {
 		s.failf("item %q of job %s is not there", k, j.ID)
 		return

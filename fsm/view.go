@@ -160,10 +160,16 @@ func (v *View) Jobs(user string, before Mark) iter.Seq[Job] {
 }
 
 // Items gives a job's items in order.
-func (v *View) Items(job string) []Item { return values(items.Scan(v, store.Str(job))) }
+func (v *View) Items(job string) []Item {
+	j, _ := v.Job(job)
+	return slices.AppendSeq(make([]Item, 0, j.Total), j.items(v))
+}
 
 // Item finds one item of a job.
-func (v *View) Item(job string, idx int) (Item, bool) { return items.Get(v, itemKey(job, idx)) }
+func (v *View) Item(job string, idx int) (Item, bool) {
+	j, _ := v.Job(job)
+	return j.item(v, idx)
+}
 
 // History gives a job's transitions in order, from after a mark (zero: from the first).
 func (v *View) History(job string, after Mark) iter.Seq[Event] {
@@ -372,10 +378,11 @@ type jobStatus struct {
 // AllItems gives every item with its job's id, by job and number.
 func (v *View) AllItems() iter.Seq2[string, Item] {
 	return func(yield func(string, Item) bool) {
-		for k, it := range items.Scan(v, "") {
-			job, _ := k.PopStr()
-			if !yield(job, it) {
-				return
+		for _, j := range jobs.Scan(v, "") {
+			for it := range j.items(v) {
+				if !yield(j.ID, it) {
+					return
+				}
 			}
 		}
 	}
