@@ -4,49 +4,71 @@ import (
 	"bytes"
 )
 
-// bufferRows is how many rows a transaction buffers before it starts afresh.
-const bufferRows = 512
+// bufferRows is how many rows are buffered before the buffer starts afresh.
+const bufferRows = 4096
 
-// buffer holds the rows that a transaction has read or written by key. A batch of commands changes some rows many times. Each goes
-// into the overlay once, when its table is walked or the transaction ends, and into the digest once, when that is taken.
+// buffer holds the rows that transactions have read or written by key. A batch of commands changes some rows many times. Each goes
+// into the overlay once, when its table is walked or the transaction ends, and into the digest once, when that is taken. The next
+// batch mostly changes the same users, jobs and workers, so rows stay until the base changes or a transaction fails.
 //
 // A store has one buffer, which Store.write guards.
 type buffer struct {
-	byKey    map[rowKey]*bufferedRow
-	rows     []bufferedRow // never grows beyond its capacity: byKey points into it
+	base     *base                  // that the rows were read over, and may point into; nil while a transaction runs, and after one has failed
+	byKey    []map[Key]*bufferedRow // by space.id
+	rows     []bufferedRow          // never grows beyond its capacity: byKey points into it
 	unstored []*bufferedRow
 	unsummed []*bufferedRow
 }
 
-type rowKey struct {
-	space *space
-	key   Key
-}
-
 // bufferedRow has nil for a row that does not exist.
 type bufferedRow struct {
-	rowKey
+	space              *space
+	key                Key
 	val                []byte
-	stored             bool   // the layers have a row
-	summed             []byte // what the digest has
-	unstored, unsummed bool   // it is in the buffer's list of that name
+	summed             []byte  // what the digest has
+	indexKeys          [][]Key // of val, by index of the table; nil: not known
+	stored             bool    // the layers have a row
+	unstored, unsummed bool    // it is in the buffer's list of that name
 }
 
-func newBuffer() *buffer {
-	return &buffer{byKey: map[rowKey]*bufferedRow{}, rows: make([]bufferedRow, 0, bufferRows)}
-}
+func newBuffer() *buffer { return &buffer{rows: make([]bufferedRow, 0, bufferRows)} }
 
 func (b *buffer) reset() {
-	clear(b.byKey)
+	for _, rows := range b.byKey {
+		clear(rows)
+	}
 	clear(b.rows)
 	b.rows, b.unstored, b.unsummed = b.rows[:0], b.unstored[:0], b.unsummed[:0]
+}
+
+// begin drops the rows unless the last transaction succeeded, over the same base.
+func (b *buffer) begin(over *base) {
+	if b.base != over {
+		b.reset()
+	}
+	b.base = nil
+}
+
+// keep leaves the rows, which are stored, to the next transaction. What nobody took into a digest is not in that one's.
+func (b *buffer) keep(over *base) {
+	for _, r := range b.unsummed {
+		r.summed, r.unsummed = r.val, false
+	}
+	b.base, b.unsummed = over, b.unsummed[:0]
+}
+
+func (b *buffer) of(t *space) map[Key]*bufferedRow {
+	for len(b.byKey) <= t.id {
+		b.byKey = append(b.byKey, map[Key]*bufferedRow{})
+	}
+	return b.byKey[t.id]
 }
 
 // row returns the buffered row at k. It is valid until the next call.
 func (tx *Tx) row(t *space, k Key) *bufferedRow {
 	tx.check()
 	b := tx.buffer
-	if r := b.byKey[rowKey{t, k}]; r != nil {
+	if r := b.of(t)[k]; r != nil {
 		return r
 	}
 	if len(b.rows) == cap(b.rows) {
@@ -55,9 +77,9 @@ func (tx *Tx) row(t *space, k Key) *bufferedRow {
 		b.reset()
 	}
 	val := tx.of(t).find(k)
-	b.rows = append(b.rows, bufferedRow{rowKey: rowKey{t, k}, val: val, stored: val != nil, summed: val})
+	b.rows = append(b.rows, bufferedRow{space: t, key: k, val: val, stored: val != nil, summed: val})
 	r := &b.rows[len(b.rows)-1]
-	b.byKey[r.rowKey] = r
+	b.of(t)[k] = r
 	return r
 }
 
@@ -81,7 +103,7 @@ func (tx *Tx) write(r *bufferedRow, val []byte) {
 // add writes a row that does not exist. Such a row is seldom changed soon, so it is not buffered for that alone.
 func (tx *Tx) add(t *space, k Key, val []byte) {
 	tx.check()
-	if r := tx.buffer.byKey[rowKey{t, k}]; r != nil {
+	if r := tx.buffer.of(t)[k]; r != nil {
 		tx.write(r, val)
 		return
 	}

@@ -13,6 +13,7 @@ func TestTx_LongOnesAreAMap(t *testing.T) {
 	s, err := Open(t.TempDir(), manual)
 	must(t, err)
 	defer s.Close()
+	s.buffer.rows = s.buffer.rows[:0:512]
 	chance, rows := rand.New(rand.NewPCG(1, 2)), map[Key]task{}
 	var digest Digest
 	step := func(tx *Tx) {
@@ -48,7 +49,7 @@ func TestTx_LongOnesAreAMap(t *testing.T) {
 	}
 	for round := range 6 {
 		must(t, s.Update(func(tx *Tx) error {
-			for range 5 * bufferRows {
+			for range 5 * cap(s.buffer.rows) {
 				step(tx)
 			}
 			for i := range uint64(4 * skipWorth) { // the next round begins with a queue

@@ -184,7 +184,7 @@ func (c *compaction) catchUp() (int, error) {
 	s.missed.overlays, s.missed.bytes = nil, 0
 	s.mu.Unlock()
 	for _, o := range overlays {
-		if err := commit(c.file.db, o, unwatched); err != nil {
+		if err := commit(c.file.db, o, unwatched, func() {}); err != nil {
 			return n, err
 		}
 	}

@@ -27,6 +27,7 @@ func (s *Store) Flush() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	want, before := s.applied, s.putOffs
+	s.awaited = want
 	for s.durable < want && s.err == nil {
 		if s.putOffs > before {
 			return s.putOff
@@ -118,7 +119,8 @@ func (s *Store) flush() error {
 		return nil
 	}
 	start := time.Now()
-	if err := commit(f.db, frozen, s.options.Writing); err != nil {
+	pace := pacer{hurry: s.hurry, resumed: start}
+	if err := commit(f.db, frozen, s.options.Writing, pace.row); err != nil {
 		if errors.Is(err, errNoRoom) {
 			_, end := lastOf(f.db)
 			giveBack(f.path, end)
@@ -130,7 +132,7 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
-	took := time.Since(start)
+	took := time.Since(start) - pace.paused
 	s.mustSpeak()
 	s.settle(b, frozen, took)
 	if took > slowFlush {
@@ -178,9 +180,9 @@ func (s *Store) thaw() {
 const flushFill = 0.85
 
 // commit writes an overlay in one bbolt transaction, which is synced. writing is
-// called when the rows are in its pages: what comes then is the disk's part.
+// called when the rows are in its pages: what comes then is the disk's part. pace is called for each row.
 // Its error is errNoRoom only where nothing was written; after any other it is not known what was.
-func commit(db *bolt.DB, o *overlay, writing func(bytes int) (done func())) (err error) {
+func commit(db *bolt.DB, o *overlay, writing func(bytes int) (done func()), pace func()) (err error) {
 	defer recoverFault(&err)
 	writeFreelist(db)
 	tx, err := db.Begin(true)
@@ -192,6 +194,7 @@ func commit(db *bolt.DB, o *overlay, writing func(bytes int) (done func())) (err
 	b.FillPercent = flushFill
 	var k, values []byte // bbolt copies keys, and keeps values until the commit
 	err = o.each(func(s *space, key Key, val []byte) error {
+		pace()
 		k = append(append(k[:0], s.prefix...), key...)
 		if val == nil {
 			return b.Delete(k)

@@ -95,19 +95,7 @@ func scanIndex(r Reader, x *space, in interval, backward bool, yield func(Key, [
 	})
 }
 
-// move takes a row from its old positions to its new ones; what it keeps is not
-// written again.
-func (x *Index[V]) move(tx *Tx, k Key, old V, had bool, v V, has bool) {
-	var from, to []Key
-	if had {
-		from = x.keys(k, old)
-	}
-	if has {
-		to = x.keys(k, v)
-	}
-	tx.moved(x.space, k, from, to)
-}
-
+// moved takes a row from its old positions to its new ones; what it keeps is not written again.
 func (tx *Tx) moved(x *space, k Key, from, to []Key) {
 	tx.check()
 	for _, p := range from {

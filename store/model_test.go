@@ -159,7 +159,7 @@ func (m *model) thaw(t *rapid.T) {
 	if m.frozen == nil {
 		return
 	}
-	must(t, commit(m.file.db, m.frozen, unwatched))
+	must(t, commit(m.file.db, m.frozen, unwatched, func() {}))
 	b, err := newBase(m.file)
 	must(t, err)
 	m.store.settle(b, m.frozen, 0)

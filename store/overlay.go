@@ -9,8 +9,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// overlayDegree makes nodes of up to 15 rows: a batch copies each node that it is the first to touch.
-const overlayDegree = 8
+// overlayDegree makes nodes of up to 23 rows: a batch copies each node that it is the first to touch.
+const overlayDegree = 12
 
 // overlay holds the rows that bbolt does not have yet, in an ordered map for each space. A nil
 // value is a tombstone: the row is deleted here, whatever lies beneath. A row that
@@ -55,6 +55,20 @@ type loggedRow struct {
 	val []byte
 }
 
+// scan yields the rows in ascending order.
+func (l *rowLog) scan(yield func(Key, []byte) bool) {
+	order := make([]int, len(l.rows))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return strings.Compare(string(l.rows[a].key), string(l.rows[b].key)) })
+	for _, i := range order {
+		if !yield(l.rows[i].key, l.rows[i].val) {
+			return
+		}
+	}
+}
+
 // ordered returns the rows as an ordered map.
 func (t *tree) ordered() *btree.Map[Key, []byte] {
 	l := t.log
@@ -63,14 +77,9 @@ func (t *tree) ordered() *btree.Map[Key, []byte] {
 	}
 	l.once.Do(func() {
 		l.read.Store(true)
-		order := make([]int, len(l.rows))
-		for i := range order {
-			order[i] = i
-		}
-		slices.SortFunc(order, func(a, b int) int { return strings.Compare(string(l.rows[a].key), string(l.rows[b].key)) })
 		l.tree = btree.NewMap[Key, []byte](overlayDegree)
-		for _, i := range order {
-			l.tree.Load(l.rows[i].key, l.rows[i].val)
+		for k, val := range l.scan {
+			l.tree.Load(k, val)
 		}
 	})
 	return l.tree
@@ -166,7 +175,11 @@ func (o *overlay) remove(s *space, k Key) {
 func (o *overlay) each(fn func(s *space, k Key, val []byte) error) (err error) {
 	for _, s := range declaredSpaces() {
 		if t := o.tree(s); t != nil && err == nil {
-			t.ordered().Scan(func(k Key, val []byte) bool {
+			scan := t.rows.Scan
+			if t.log != nil {
+				scan = t.log.scan
+			}
+			scan(func(k Key, val []byte) bool {
 				err = fn(s, k, val)
 				return err == nil
 			})

@@ -41,7 +41,7 @@ func layered(t *testing.T) *Store {
 // thaw finishes the flush that freeze began.
 func thaw(t testing.TB, s *Store, rows *overlay, f *file) {
 	t.Helper()
-	if err := commit(f.db, rows, unwatched); err != nil {
+	if err := commit(f.db, rows, unwatched, func() {}); err != nil {
 		t.Fatal(err)
 	}
 	b, err := newBase(f)

@@ -36,6 +36,7 @@ type Store struct {
 	applied   uint64     // updates that wrote something
 	freezing  uint64     // applied, when now.frozen was frozen
 	durable   uint64     // applied, as of the last commit
+	awaited   uint64     // applied, at the last call of Flush
 	putOffs   uint64     // flushes that Options.Guard put off
 	putOff    error      // what it said last
 	err       error      // why nothing more can be done: ErrClosed or the flusher's
@@ -175,7 +176,7 @@ func (s *Store) Update(fn func(*Tx) error) error {
 		return err
 	}
 	defer l.base.release()
-	defer s.buffer.reset()
+	s.buffer.begin(l.base)
 	l.live, l.writing = l.live.copy(), true
 	tx := &Tx{layers: l, buffer: s.buffer, watch: s.options.Watch}
 	defer func() { tx.done = true }()
@@ -186,6 +187,7 @@ func (s *Store) Update(fn func(*Tx) error) error {
 		tx.store(nil)
 		s.publish(tx.live)
 	}
+	s.buffer.keep(l.base)
 	return nil
 }
 

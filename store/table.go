@@ -50,17 +50,34 @@ func (t *space) Bytes(r Reader, k Key) []byte { return r.get(t, k) }
 func (t *Table[V]) Put(tx *Tx, k Key, v V) {
 	raw := t.encode(k, &v)
 	row := tx.row(t.space, k)
-	if len(t.indexes) > 0 {
-		var old V
-		had := row.val != nil
-		if had {
-			old = t.decode(k, row.val)
-		}
-		for _, x := range t.indexes {
-			x.move(tx, k, old, had, v, true)
+	if row.val == nil {
+		t.enter(tx, k, &v)
+	} else {
+		for i, from := range t.indexKeys(row) {
+			row.indexKeys[i] = t.indexes[i].keys(k, v)
+			tx.moved(t.indexes[i].space, k, from, row.indexKeys[i])
 		}
 	}
 	tx.write(row, raw)
+}
+
+// enter puts a new row into the indexes.
+func (t *Table[V]) enter(tx *Tx, k Key, v *V) {
+	for _, x := range t.indexes {
+		tx.moved(x.space, k, nil, x.keys(k, *v))
+	}
+}
+
+// indexKeys returns those of a row that exists, by index.
+func (t *Table[V]) indexKeys(row *bufferedRow) [][]Key {
+	if row.indexKeys == nil && len(t.indexes) > 0 {
+		v := t.decode(row.key, row.val)
+		row.indexKeys = make([][]Key, len(t.indexes))
+		for i, x := range t.indexes {
+			row.indexKeys[i] = x.keys(row.key, v)
+		}
+	}
+	return row.indexKeys
 }
 
 // Add is Put where the caller knows that there is nothing at k, as when k names
@@ -72,10 +89,7 @@ func (t *Table[V]) Add(tx *Tx, k Key, v V) int {
 	if tx.watch != nil && t.Has(tx, k) {
 		panic(fmt.Sprintf("store: a row was added to table %q where there is one, at %x", t.name, k))
 	}
-	var none V
-	for _, x := range t.indexes {
-		x.move(tx, k, none, false, v, true)
-	}
+	t.enter(tx, k, &v)
 	tx.add(t.space, k, raw)
 	return len(raw)
 }
@@ -99,13 +113,10 @@ func (t *Table[V]) Delete(tx *Tx, k Key) {
 	if row.val == nil {
 		return
 	}
-	if len(t.indexes) > 0 {
-		old := t.decode(k, row.val)
-		var none V
-		for _, x := range t.indexes {
-			x.move(tx, k, old, true, none, false)
-		}
+	for i, from := range t.indexKeys(row) {
+		tx.moved(t.indexes[i].space, k, from, nil)
 	}
+	row.indexKeys = nil
 	tx.write(row, nil)
 }
 
