@@ -48,6 +48,9 @@ type doer interface{ deed() deed }
 // operators' proposals say so in By: "admin" and the name of the token.
 const operatorBy = "admin"
 
+// ByOperator reports whether an operator asks.
+func (p Proposal) ByOperator() bool { return strings.HasPrefix(p.By, operatorBy) }
+
 // audit writes down what an operator asked for, in the entry that did or refused
 // it. An answer that is only repeated (same sequence, same Idempotency-Key) does
 // not come here: it was done once and stands here once.

@@ -300,8 +300,8 @@ func (a *auditor) indexed() {
 			a.failf("%s holds leases and is not known", worker)
 		}
 	}
-	if all := leasesByWorker.Len(a.v, ""); all != n || leasesLive.Len(a.v, "") != n {
-		a.failf("%d leases live, %d by worker, %d in all", n, all, leasesLive.Len(a.v, ""))
+	if all := leasesByWorker.Len(a.v, ""); all != n {
+		a.failf("%d leases live, %d by worker", n, all)
 	}
 }
 

@@ -189,7 +189,7 @@ func (c Restored) apply(tx *Tx) (Epoch, error) {
 // endLeases gives back what workers of the old epoch held. No attempt is burned:
 // it is not their fault, and nothing that they did since the backup counts.
 func endLeases(tx *Tx) {
-	for _, l := range leasesLive.Scan(tx, "") {
+	for _, l := range liveLeases(tx) {
 		revokeLease(tx, l, failure{cause: Drain, worker: l.Worker})
 	}
 }

@@ -63,7 +63,7 @@ func register[C Command[A], A any](kind uint16, name string) row {
 			if err != nil {
 				return nil, err
 			}
-			return encode(a), nil
+			return encode(&a), nil
 		},
 	}
 }

@@ -119,16 +119,19 @@ func (tx *Tx) publishNotes() {
 		tx.m.FeedBytes += int64(feed.Add(tx.Tx, store.Uint(tx.m.Index).Uint(uint64(part[0].First)), row))
 	}
 	tx.changes.Told = true
-	tx.notes = nil
 	tx.sweepFeed()
 }
 
 // sweepFeed takes away what is too old or too much.
 func (tx *Tx) sweepFeed() {
+	if tx.m.FeedBytes <= feedRoom && tx.now() <= *tx.feedFresh {
+		return
+	}
 	swept := 0
 	for k, row := range feed.ScanAfter(tx, "", tx.m.FeedFrom.key("")) {
 		old := row.Clock+feedLife < tx.now() || tx.m.FeedBytes > feedRoom
 		if !old || swept == feedSweep {
+			*tx.feedFresh = row.Clock + feedLife
 			break
 		}
 		index, _ := k.PopUint()

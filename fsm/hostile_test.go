@@ -67,7 +67,7 @@ func (w *world) rehearse(p Proposal) (Outcome, error) {
 	}
 	next := w.m.meta
 	err := w.m.update(func(st *store.Tx) error {
-		tx := &Tx{Tx: st, m: &next, changes: &Changes{}, term: w.term}
+		tx := &Tx{Tx: st, m: &next, changes: &Changes{}, term: w.term, feedFresh: new(int64)}
 		tx.m.Index++
 		var err error
 		if o, err = tx.proposal(&p); err != nil {

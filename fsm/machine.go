@@ -34,9 +34,11 @@ type Machine struct {
 	store *store.Store
 	fatal func(error)
 
-	mu    sync.Mutex // one writer: Apply, Restore; held while the disk is waited for
-	meta  meta
-	stuck error // why nothing is applied any more
+	mu        sync.Mutex // one writer: Apply, Restore; held while the disk is waited for
+	meta      meta
+	notes     [256]note // room for Tx.notes
+	feedFresh int64     // machine clock until which no row of the feed is too old; 0: not known
+	stuck     error     // why nothing is applied any more
 
 	at    atomic.Pointer[Footprint]
 	clock atomic.Int64
@@ -76,6 +78,7 @@ func (m *Machine) load() error {
 	v := m.store.View()
 	defer v.Close()
 	m.meta, _ = metas.Get(v, metaKey)
+	m.feedFresh = 0
 	m.trail.reset(Footprint{m.meta.Index, m.meta.Hash})
 	m.publish()
 	if m.meta.Level > Level {
@@ -128,7 +131,7 @@ func (m *Machine) Apply(entries []Entry) [][]Outcome {
 	next, changes := m.meta, Changes{}
 	var steps []Footprint
 	err := m.update(func(st *store.Tx) error {
-		tx := &Tx{Tx: st, m: &next, changes: &changes}
+		tx := &Tx{Tx: st, m: &next, changes: &changes, notes: m.notes[:0], feedFresh: &m.feedFresh}
 		for i, e := range entries {
 			if e.Index <= next.Index {
 				continue
@@ -194,13 +197,14 @@ func (tx *Tx) entry(e Entry) ([]Outcome, error) {
 	sum := sha256.New()
 	sum.Write(tx.m.Hash[:])
 	sum.Write(e.Data)
-	tx.telling, tx.notes = tx.level() >= 3, nil
+	tx.telling, tx.notes = tx.level() >= 3, tx.notes[:0]
 	outcomes := make([]Outcome, len(b.Proposals))
+	tx.changes.expect(len(b.Proposals))
 	for i := range b.Proposals {
 		if outcomes[i], err = tx.proposal(&b.Proposals[i]); err != nil {
 			return nil, err
 		}
-		sum.Write(outcomes[i].Encode())
+		sum.Write(encode(&outcomes[i]))
 	}
 	tx.publishNotes()
 	if spoil != nil {
@@ -303,9 +307,10 @@ type Tx struct {
 	settings *Settings // the current ones, decoded once per batch
 	calm     bool      // no alarm stands: looked at once per batch
 
-	telling bool   // the entry is told in the feed
-	notes   []note // what it has changed so far
-	through string // the worker that changes items now, see feed.go
+	telling   bool   // the entry is told in the feed
+	notes     []note // what it has changed so far
+	feedFresh *int64 // the machine's
+	through   string // the worker that changes items now, see feed.go
 }
 
 // now is the machine's clock in nanoseconds: for deadlines.
@@ -323,8 +328,9 @@ func (tx *Tx) position() (index uint64, ordinal uint32) {
 // current gives the settings in force. They are the cache's: nobody changes what they lead to.
 func (tx *Tx) current() *Settings {
 	if tx.settings == nil {
-		s, _ := settingsCache.Get(tx, store.Uint(tx.m.SettingsVersion))
-		tx.settings = &s
+		if tx.settings = settingsCache.Find(tx, store.Uint(tx.m.SettingsVersion)); tx.settings == nil {
+			tx.settings = new(Settings)
+		}
 	}
 	return tx.settings
 }
@@ -380,6 +386,13 @@ type LeaseChange struct {
 	Granted   *LeaseRow // a new one
 	Ended     bool
 	Confirmed bool
+}
+
+// expect makes room for so many commands: most change one job.
+func (c *Changes) expect(commands int) {
+	if c.seen == nil && commands > 8 {
+		c.seen, c.Jobs = make(map[string]int, commands), make([]string, 0, commands)
+	}
 }
 
 func (c *Changes) job(id string) {

@@ -69,15 +69,14 @@ var (
 
 	// leasesByJob are all that are kept of a job, in the order of their fences.
 	leasesByJob = indexBy(leases, "leases_by_job", func(l LeaseRow) store.Key { return store.Str(l.Job) })
-
-	// leasesLive are those that have not ended.
-	leasesLive = store.NewIndex(leases, "leases_live", func(_ store.Key, l LeaseRow) []store.Key {
-		if l.Ended != "" {
-			return nil
-		}
-		return []store.Key{store.Key("")}
-	})
 )
+
+// liveLeases returns those that have not ended, by fence. It is seldom asked, and an index would cost each lease two writes.
+func liveLeases(r store.Reader) []LeaseRow {
+	live := values(leasesByWorker.Scan(r, ""))
+	slices.SortFunc(live, func(a, b LeaseRow) int { return cmp.Compare(a.Fence, b.Fence) })
+	return live
+}
 
 // takeFromLease takes a leased item out of its lease, and ends the lease with
 // its last item.

@@ -47,8 +47,8 @@ func parseReady(k store.Key) (r readyRef) {
 }
 
 // count changes the number of ready items of a user and queue, in the user's
-// share, its class and the machine's own row.
-func count(tx *Tx, s *share, queue string, by int) {
+// share, its class and the machine's own row. The caller writes share and class.
+func count(tx *Tx, s *share, queue string, by int) class {
 	s.Waiting = add(s.Waiting, queue, by)
 	tx.m.Waiting = add(tx.m.Waiting, queue, by)
 	c := classOf(tx, s.Class)
@@ -56,7 +56,7 @@ func count(tx *Tx, s *share, queue string, by int) {
 		rouse(tx, &c, queue) // a class that wakes up banks no credit
 	}
 	c.Waiting += by
-	classes.Put(tx.Tx, store.Str(c.Name), c)
+	return c
 }
 
 // add gives a copy of counts with one changed; views may hold the old map.
@@ -102,7 +102,7 @@ func countReady(tx *Tx, j Job, queue string, by int) {
 	if by > 0 {
 		wake(tx, &s, queue)
 	}
-	count(tx, &s, queue, by)
+	classes.Put(tx.Tx, store.Str(s.Class), count(tx, &s, queue, by))
 	putShare(tx, s)
 }
 
@@ -276,9 +276,9 @@ func (r *round) grant(i int, h head) *Grant {
 // counts, the worker's row.
 func (r *round) account(w Want, h head, j Job, n int) {
 	tx, s := r.tx, h.share
-	count(tx, &s, h.ref.queue, -n)
+	c := count(tx, &s, h.ref.queue, -n)
 	s.Leased += n
-	charge(tx, &s, n, h.ref.queue, j.Price, h.lane)
+	charge(tx, &s, c, n, h.ref.queue, j.Price, h.lane)
 	s.Hungry = tx.now()
 	putShare(tx, s)
 	tx.m.Grants++

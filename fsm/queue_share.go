@@ -91,10 +91,9 @@ func putShare(tx *Tx, s share) {
 
 // charge makes user and class pay for n items that were granted. What came out of
 // turn, through the overdue lane, moves nobody else's time.
-func charge(tx *Tx, s *share, n int, preset string, price int64, lane bool) {
+func charge(tx *Tx, s *share, c class, n int, preset string, price int64, lane bool) {
 	cost := uint64(n) * uint64(max(price, 1)) * tick
 	bank := tx.bank(price)
-	c := classOf(tx, s.Class)
 	c.Grants += uint64(n)
 	c.VTime = max(c.VTime, shift(tx.m.VTimes[preset], -int64(bank/weightOf(tx, s.Class))))
 	s.VTime = max(s.VTime, shift(c.Users[preset], -int64(bank)))

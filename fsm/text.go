@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Text is what people read of the state: in a refusal, in a job's history, in the audit log. What the machine says itself it holds as a
@@ -32,12 +33,18 @@ func say(format string, args ...any) Text {
 	if !known {
 		return Text(sprintf(format, args...))
 	}
-	s := Sentence{ID: p.id, Data: make(map[string]any, len(args))}
+	s := drafts.Get().(*Sentence)
+	defer drafts.Put(s)
+	s.ID = p.id
+	clear(s.Data)
 	for i, name := range p.names {
 		s.Data[name] = p.value(i, args[i])
 	}
 	return Text(sentenceMark + string(encode(s)))
 }
+
+// drafts are sentences to fill in: a new map would be half of what one costs.
+var drafts = sync.Pool{New: func() any { return &Sentence{Data: map[string]any{}} }}
 
 // value is a value as it is replicated. A Text within another goes as bytes, so that no string is taken for a sentence.
 func (p *phrase) value(i int, a any) any {

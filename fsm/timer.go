@@ -113,7 +113,7 @@ func clearTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
 
 // nextTimer is the machine clock of the earliest deadline, 0 if there is none.
 func nextTimer(r store.Reader) int64 {
-	for k := range timers.Scan(r, "") {
+	for k := range timers.Raw(r, "") {
 		due, _ := k.PopUint()
 		return int64(due)
 	}

@@ -120,7 +120,7 @@ func (tx *Tx) chain() []byte {
 		d.Add(change)
 	}
 	tx.m.Digest = d[:]
-	return encode(*tx.m)
+	return encode(tx.m)
 }
 
 // Digest is the digest of all rows that the state carries with it; false below level 2.

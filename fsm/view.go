@@ -220,7 +220,7 @@ func (v *View) Granted(worker, poll string) *Grant {
 }
 
 // LiveLeases gives the leases that have not ended.
-func (v *View) LiveLeases() []LeaseRow { return values(leasesLive.Scan(v, "")) }
+func (v *View) LiveLeases() []LeaseRow { return liveLeases(v) }
 
 // Dropped lists the items of a lease that its holder should stop working on:
 // they were taken from it, and not by its own word.
@@ -260,7 +260,7 @@ func (v *View) Counts() Counts {
 }
 
 // Live is the number of leases that have not ended.
-func (v *View) Live() int { return leasesLive.Len(v, "") }
+func (v *View) Live() int { return leasesByWorker.Len(v, "") }
 
 // NextTimer is the machine clock of the earliest deadline, 0 if there is none.
 func (v *View) NextTimer() int64 { return nextTimer(v) }

@@ -101,7 +101,7 @@ var fsmMutants = []mutant{
 	},
 	{
 		Name: "answers-out-of-the-hash", Breaks: "two nodes that answer differently have one running hash",
-		File: "fsm/machine.go", Old: "		sum.Write(outcomes[i].Encode())\n", New: "		_ = outcomes[i].Encode()\n",
+		File: "fsm/machine.go", Old: "		sum.Write(encode(&outcomes[i]))\n", New: "		_ = outcomes[i].Encode()\n",
 		By: check{"fsm", "^TestGolden$|^TestHash_", nil},
 	},
 	{
