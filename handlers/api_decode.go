@@ -11,6 +11,7 @@ import (
 	"mime"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -97,7 +98,7 @@ func (c *call) unpack(body []byte) ([]byte, error) {
 
 func (c *call) checkMedia() error {
 	kind := c.header("Content-Type")
-	if len(c.body) == 0 || kind == "" {
+	if len(c.body) == 0 || kind == "" || kind == "application/json" {
 		return nil
 	}
 	if media, params, err := mime.ParseMediaType(kind); err == nil && media == "application/json" {
@@ -199,8 +200,8 @@ func wholeOf[N int | int64 | uint64]() *json.Unmarshalers {
 		default:
 			return &shapeError{"must be a whole number, not " + kindName(v.Kind())}
 		}
-		var f float64
-		if err := json.Unmarshal(v, &f); err != nil || f != math.Trunc(f) || math.Abs(f) > 1<<53 {
+		f, err := strconv.ParseFloat(string(v), 64)
+		if err != nil || f != math.Trunc(f) || math.Abs(f) > 1<<53 {
 			return &shapeError{"must be a whole number"}
 		}
 		if *n = N(f); f < 0 && *n >= 0 {

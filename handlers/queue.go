@@ -409,10 +409,10 @@ func (s *Server) reportAndPoll(c *call, cmd fsm.Report, next client.Poll) (clien
 		return client.Receipt{}, err
 	}
 	granted := make(chan *fsm.Grant, 1)
-	go func() {
+	s.nextPolls.Go(func() {
 		a, _ := s.park(c, next, want) // the worker's next poll hears why there is nothing
 		granted <- a.Grant
-	}()
+	})
 	receipt, err := c.report(cmd)
 	switch g := <-granted; {
 	case g == nil:

@@ -27,6 +27,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/oidc"
 	"github.com/akfldk1028/stoker/internal/payment"
 	"github.com/akfldk1028/stoker/internal/query"
+	"github.com/akfldk1028/stoker/internal/wake"
 	"github.com/akfldk1028/stoker/internal/webhook"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
@@ -89,6 +90,8 @@ type Server struct {
 	oidc      *oidc.Verifier
 	signing   *signing
 	shown     jobCache
+	deadlines deadlines
+	nextPolls wake.Pool
 	doors     *doors
 	live      atomic.Pointer[live]
 	watch     watchers
@@ -201,6 +204,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 func (s *Server) shutdown(ctx context.Context) error {
 	s.Leave()
+	defer func() { go s.nextPolls.Close() }() // what was cut off is not waited for
 	defer s.endWork()
 	s.endParked()
 	err := s.http.ShutdownWithContext(ctx)
@@ -275,11 +279,11 @@ func (s *Server) serve(line route) fasthttp.RequestHandler {
 		}
 		c := s.newCall(http)
 		c.waits = line.waits
-		ctx, cancel := context.WithTimeout(s.work, s.cfg.Timeout)
-		defer cancel()
+		began := time.Now()
+		ctx := s.deadlines.from(s.work, began, s.cfg.Timeout)
 		c.Context, c.route = node.WithRequest(ctx, c.id), line.path
 		c.trace(line.method, line.who == worker || line.who == scraper || line.who == anyone && line.method != "POST")
-		defer c.access(line.method, time.Now())
+		defer c.access(line.method, began)
 		defer c.close()
 		defer c.survive()
 		answer, err := c.run(line)

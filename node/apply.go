@@ -107,9 +107,9 @@ type proposer struct {
 	rows     func(fsm.Proposal) int // that one writes at most
 	send     func(ctx context.Context, leader string, ps []fsm.Proposal, handed func() bool) ([]fsm.Outcome, error)
 
-	slots chan struct{}
-	wake  chan struct{} // of capacity 1
-	wg    sync.WaitGroup
+	slots    chan struct{}
+	wake     chan struct{} // of capacity 1
+	attempts wake.Pool
 
 	mu     sync.Mutex
 	origin *origin
@@ -197,7 +197,7 @@ func (r *proposer) run(ctx context.Context) {
 		leader, changed := r.leader.get()
 		if leader != "" {
 			if g := r.take(); g != nil {
-				r.wg.Go(func() {
+				r.attempts.Go(func() {
 					r.attempt(ctx, leader, g)
 					r.passed(g)
 					<-r.slots
@@ -213,7 +213,7 @@ func (r *proposer) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-	r.wg.Wait()
+	r.attempts.Close()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true
@@ -237,7 +237,11 @@ type attempt struct {
 func (r *proposer) take() *attempt {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	g := &attempt{}
+	if len(r.queue) == 0 {
+		return nil
+	}
+	most := min(len(r.queue), entryProposals)
+	g := &attempt{proposals: make([]fsm.Proposal, 0, most), waiting: make([]*pending, 0, most)}
 	if !r.origin.registered {
 		g.register = r.origin
 		g.proposals = append(g.proposals, fsm.Propose(fsm.RegisterOrigin{Origin: r.origin.id, Node: r.node}))
@@ -404,8 +408,8 @@ type batcher struct {
 	clock *clock
 	level func() uint64 // the cluster's feature level
 	rows  func(ps []fsm.Proposal, now int64) []int
-	room  func() error // an error: no entry can be made here or elsewhere
-	done  func()       // called when an entry has been applied
+	room  func() error    // an error: no entry can be made here or elsewhere
+	done  func(fsm.Batch) // called when an entry has been applied
 
 	metrics *metrics
 	settled func(fsm.Batch, []fsm.Outcome, time.Time) // told the answers to an entry, and when it was made
@@ -597,7 +601,7 @@ func (b *batcher) propose(groups []group) {
 		}
 		<-b.slots
 		wake.Signal(b.wake) // what waits may be an entry now, however little it is
-		b.done()
+		b.done(batch)
 		if err == nil {
 			b.settled(batch, outcomes, began)
 		}

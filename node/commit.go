@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/internal/wake"
 )
 
@@ -32,6 +34,15 @@ func (n *Node) announceCommit(index uint64) {
 	if n.owesCommit() {
 		wake.Signal(n.notice.due)
 	}
+}
+
+// committed is told of each entry that this leader has applied. What operators change, nodes take from their own state without a
+// read, so it does not wait.
+func (n *Node) committed(b fsm.Batch) {
+	if slices.ContainsFunc(b.Proposals, fsm.Proposal.ByOperator) {
+		n.announceCommit(n.machine.Index())
+	}
+	n.committing()
 }
 
 // committing is called when an entry was applied and when a peer has confirmed one: whichever comes last finds the peer untold.

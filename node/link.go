@@ -217,8 +217,8 @@ func (l *link) answered(f frame) {
 
 // serve answers requests with h until the link breaks and their handlers have returned.
 func (l *link) serve(h http.Handler, peer *tls.ConnectionState) {
-	var handlers sync.WaitGroup
-	defer handlers.Wait()
+	var handlers wake.Pool
+	defer handlers.Close()
 	l.run(func(f frame) {
 		switch f.kind {
 		case frameCancel:

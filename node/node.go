@@ -269,7 +269,7 @@ func (n *Node) serve() {
 	}}
 	n.batcher = &batcher{
 		raft: n.raft, clock: n.clock, level: n.machine.Level, rows: n.machine.Rows, room: n.roomHere,
-		done: n.committing, metrics: n.metrics, settled: n.settled,
+		done: n.committed, metrics: n.metrics, settled: n.settled,
 	}
 	n.batcher.begin()
 	n.machine.Subscribe(n.tellMoves)

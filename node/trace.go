@@ -138,11 +138,14 @@ func (n *Node) tellMoves(c fsm.Changes) {
 	if len(c.Moves) == 0 {
 		return
 	}
-	if _, leads := n.lead.current(); !leads {
+	if _, leads := n.lead.current(); !leads || !n.log.Enabled(n.ctx, slog.LevelInfo) {
 		return
 	}
+	now := time.Now()
 	for _, m := range c.Moves {
-		n.log.LogAttrs(n.ctx, slog.LevelInfo, "job", slog.String("job", m.Job), slog.String("from", string(m.From)), slog.String("to", string(m.To)),
+		line := slog.NewRecord(now, slog.LevelInfo, "job", 0) // a Logger would walk the stack for the caller, which nobody prints
+		line.AddAttrs(slog.String("job", m.Job), slog.String("from", string(m.From)), slog.String("to", string(m.To)),
 			slog.String("by", m.By), slog.Uint64("index", m.Index), slog.String(keyRequest, m.RequestID))
+		_ = n.log.Handler().Handle(n.ctx, line) // a log that fails has nobody to tell
 	}
 }
