@@ -51,6 +51,9 @@ func CheckKey(key string) error {
 			return fail(InvalidURI, "a key has no segment %q", segment)
 		}
 	}
+	if !strings.Contains(key, "%") {
+		return nil
+	}
 	lower := strings.ToLower(key)
 	for _, again := range []string{"%2f", "%2e", "%5c", "%00"} {
 		if strings.Contains(lower, again) {

@@ -517,7 +517,8 @@ func copyExactly(w io.Writer, r io.Reader, size int64) error {
 	buf := buffers.Get().(*buffer)
 	defer buffers.Put(buf)
 	for n := int64(0); n < size; {
-		m, err := r.Read(buf[:min(int64(len(buf)), size-n)])
+		// Back in step after a short read: aligned writes get larger folios of the page cache, and MD5's lanes whole blocks.
+		m, err := r.Read(buf[:min(int64(len(buf))-n%int64(len(buf)), size-n)])
 		n += int64(m)
 		if _, err := w.Write(buf[:m]); err != nil {
 			return err
