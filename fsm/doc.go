@@ -118,6 +118,8 @@
 //     something happened, and has to stop the world or an index to agree at all.
 //     Held against the digest carried, each node can read its own rows whenever
 //     it has time, without a word to the others.
+//   - no remembered answers for commands that are harmless twice: a second copy would be answered from a later
+//     state, or be applied after the first was refused. The rows are 5 % of a create.
 //   - floating point for shares: integers are equal on every processor.
 //   - try again, by a timer, to queue a job that could not be queued by its last
 //     upload: its owner has been told and may have decided otherwise.

@@ -204,7 +204,7 @@ func (tx *Tx) entry(e Entry) ([]Outcome, error) {
 		if outcomes[i], err = tx.proposal(&b.Proposals[i]); err != nil {
 			return nil, err
 		}
-		sum.Write(encode(&outcomes[i]))
+		sum.Write(outcomes[i].Encode())
 	}
 	tx.publishNotes()
 	if spoil != nil {

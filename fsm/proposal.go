@@ -76,7 +76,7 @@ type Outcome struct {
 }
 
 // Encode is the outcome as the running hash takes it.
-func (o Outcome) Encode() []byte { return encode(o) }
+func (o Outcome) Encode() []byte { return encode(&o) }
 
 // Decode reads what another node has sent in CBOR: what the machine says may hold a [Text], which no other decoder takes.
 func Decode(b []byte, into any) error { return store.Decode(decoder, b, into) }

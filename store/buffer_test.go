@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -68,4 +69,17 @@ func TestTx_LongOnesAreAMap(t *testing.T) {
 			must(t, s.Flush())
 		}
 	}
+}
+
+func TestTx_BufferedRowsOfAFailedOneAreForgotten(t *testing.T) {
+	s := open(t, t.TempDir(), manual)
+	put(t, s, "k", 1)
+	if s.Update(func(tx *Tx) error { counters.Put(tx, "k", 2); return errors.ErrUnsupported }) == nil {
+		t.Fatal("no error")
+	}
+	update(t, s, func(tx *Tx) {
+		if n, _ := counters.Get(tx, "k"); n != 1 || tx.TakeDigest() != (Digest{}) {
+			t.Errorf("the next reads %d, or has a digest before it wrote", n)
+		}
+	})
 }

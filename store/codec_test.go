@@ -31,6 +31,9 @@ type motley struct {
 	Empty  sparse            `cbor:"26,keyasint,omitempty"`
 	Zero   sparse            `cbor:"27,keyasint,omitzero"`
 	Word   int32             `cbor:"29,keyasint,omitempty"`
+	Counts map[string]int    `cbor:"8,keyasint"`
+	Times  map[string]uint64 `cbor:"9,keyasint,omitempty"`
+	Plain  int               `cbor:"10,keyasint,omitempty"`
 	Flag   bool              `cbor:"30,keyasint,omitempty"`
 	Number *int              `cbor:"28,keyasint,omitempty"`
 }
@@ -79,6 +82,7 @@ func TestCodec_LeavesOtherTypesToTheLibrary(t *testing.T) {
 	for _, v := range []any{
 		nil, 1.5, time.Unix(7, 0), cbor.RawMessage{1}, map[int]int{2: 1, 1: 2}, [2]int{1, 2}, struct{ A int }{1}, chain{Next: &chain{}},
 		map[string]any{"bb": []string{"x"}, "c": nil, "a": -1, "d": []byte{}}, []any{0.5}, motley{},
+		&motley{}, (*motley)(nil), new(time.Unix(7, 0)), new(new(1)), new(any("x")), int64(-300), map[string]any{"a": 0.5, "b": 1},
 	} {
 		got, err := Encode(v)
 		must(t, err)
@@ -89,7 +93,7 @@ func TestCodec_LeavesOtherTypesToTheLibrary(t *testing.T) {
 }
 
 func FuzzCodec(f *testing.F) {
-	full, _ := Encode(motley{Int: -300, Bytes: []byte{}, List: []*sparse{nil, {N: 1}}, Map: map[string]sparse{"a": {S: "\xff"}, "b": {}}, Number: new(0)})
+	full, _ := Encode(motley{Int: -300, Counts: map[string]int{"a": -1}, Times: map[string]uint64{"a": 1 << 63}, Bytes: []byte{}, List: []*sparse{nil, {N: 1}}, Map: map[string]sparse{"a": {S: "\xff"}, "b": {}}, Number: new(0)})
 	f.Add(full)
 	f.Add([]byte("\xa2\x00\x01\x00\x02"))                 // a field twice
 	f.Add([]byte("\xa1\x18\x18\xa2\x61a\xa0\x61a\xa0"))   // a key twice

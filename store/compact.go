@@ -210,6 +210,9 @@ func (c *compaction) swap() error {
 		return err
 	}
 	c.file = nil
+	s.write.Lock()
+	s.buffer.reset() // it points into the old file
+	s.write.Unlock()
 	// Both files hold the same, but from the next flush on they do not: until then the name must be durable.
 	if err := SyncDir(s.dir); err != nil {
 		s.fail(err)

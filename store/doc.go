@@ -34,7 +34,9 @@
 //	View ──►  base      bbolt, as of the last flush
 //
 // A transaction buffers the rows that it reads and writes by key (buffer.go), so a
-// row that a batch changes many times goes into the overlay and the digest once.
+// row that a batch changes many times goes into the overlay and the digest once. New rows of a
+// table or index that nobody has read since the last flush are only appended, and sorted when
+// somebody does (overlay.go). A flush pauses for requests unless it is waited for (pace.go).
 //
 // Compact copies the rows of one generation into a new file, in their order, while
 // flushes go on into the old one. What they wrote is kept in memory and written to
@@ -109,6 +111,9 @@
 // … generated encoders? They would add code for each of some hundred types. One
 // walk over a type's layout (codec.go) serves all, and tests compare it with the
 // library, which still defines the format.
+//
+// … the queue's indexes in memory only? A position that comes and goes between two flushes
+// never reaches the file, and a view needs its frozen copy either way.
 //
 // … rebuilding indexes on every start? It would read and decode all records.
 // Open rebuilds only those that a new version of the program brought.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"slices"
+	"sync"
 	"testing"
 )
 
@@ -125,5 +127,52 @@ func TestOverlay_SkipsHideNoRow(t *testing.T) {
 	}
 	if skipped < 100 {
 		t.Errorf("only %d walks had something to skip", skipped)
+	}
+}
+
+// Logs of successive transactions share an array. Each view sees its own part, whenever it is first read, and nothing of a failed one.
+func TestOverlay_UnreadRowsAreSortedForEachView(t *testing.T) {
+	s, err := Open(t.TempDir(), manual)
+	must(t, err)
+	defer s.Close()
+	chance, rows, logged := rand.New(rand.NewPCG(5, 6)), []Key{}, 0
+	var readers sync.WaitGroup
+	var unread []func()
+	for round := range 400 {
+		added := []Key{Uint(chance.Uint64()), Uint(chance.Uint64())}
+		if s.Update(func(tx *Tx) error {
+			for _, k := range added {
+				tasks.Add(tx, k, task{Group: "x"})
+			}
+			return []error{nil, nil, errors.ErrUnsupported}[chance.IntN(3)]
+		}) == nil {
+			rows = append(rows, added...)
+		}
+		v, want := s.View(), slices.Sorted(slices.Values(rows))
+		if tree := v.live.tree(tasks.space); tree != nil && tree.log != nil {
+			logged++
+		}
+		unread = append(unread, func() {
+			defer v.Close()
+			var got []Key
+			for k := range tasks.Scan(v, "") {
+				got = append(got, k)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("the view of round %d has %d rows, want %d in order", round, len(got), len(want))
+			}
+		})
+		if round%50 == 49 {
+			for _, read := range unread {
+				readers.Go(read)
+			}
+			unread = nil
+		}
+		if round%35 == 34 {
+			flush(t, s)
+		}
+	}
+	if readers.Wait(); logged < 100 {
+		t.Errorf("only %d views had a log", logged)
 	}
 }

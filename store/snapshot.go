@@ -221,6 +221,7 @@ func (s *Store) swap(f *file, pending string) error {
 	if err := s.failed(); err != nil {
 		return err
 	}
+	s.buffer.reset() // it points into the old file
 	return s.take(f, pending, func(b *base) {
 		s.now = layers{live: newOverlay(), base: b}
 		s.applied++

@@ -1,4 +1,5 @@
-// Package wake has the waits of background loops, which end with their context, and the signal that cuts them short.
+// Package wake has the waits of background loops, which end with their context, the signal that cuts them short, and a pool of
+// goroutines that wait for work.
 //
 // # Invariants
 //
