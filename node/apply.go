@@ -90,7 +90,7 @@ func (n *Node) Propose(ctx context.Context, p fsm.Proposal, opts ...Option) (fsm
 
 // groupsAtOnce is how many groups a node may have on their way to the leader. A
 // lost leader holds its groups until its connection is known to be dead.
-const groupsAtOnce = 4
+const groupsAtOnce = 8
 
 // heavyRows is from how many rows on a proposal travels alone, and one such at a time: what comes with it would wait
 // for all that it writes, and of several the next entries would be full.

@@ -75,6 +75,8 @@ type Config struct {
 
 	disk  func(dir string) (free, size uint64) // nil asks the file system; tests have disks of their own
 	level uint64                               // the feature level that this node says it understands; tests play an older binary
+
+	appending func() // for tests: see overlappedLog.before
 }
 
 // Timing holds the durations and thresholds; a zero field takes the default.

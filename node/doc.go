@@ -18,7 +18,9 @@
 // the same numbers.
 //
 // Only one entry is on its way while less than what is worth a second one is
-// pending: an entry costs every node as many syncs, however little is in it.
+// pending: an entry costs every node as many syncs, however little is in it. The leader
+// syncs it while its followers do (log_overlap.go). They hear of its commit with the next
+// entry, or a few milliseconds later, or at once for a reader (commit.go).
 //
 // # The way of a read
 //

@@ -490,6 +490,9 @@ type gates struct {
 	changed wake.Broadcast
 }
 
+// ownAppends, behind an id, names the gate before the appends that a leader makes beside its replication.
+const ownAppends = " appends"
+
 // gate is one disk's.
 type gate struct {
 	shut bool

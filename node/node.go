@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -56,6 +57,7 @@ type Node struct {
 	nursery   *nursery
 	db        *diskLog
 	logs      raft.LogStore
+	appends   *overlappedLog // beneath logs
 	votes     raft.StableStore
 	space     space
 	transport *transport
@@ -177,8 +179,9 @@ func (n *Node) openDisk() (snaps raft.SnapshotStore, empty bool, err error) {
 		return nil, false, fmt.Errorf("node: %w", err)
 	}
 	watch := diskWatch{limit: n.cfg.Timing.DiskStall, exit: n.cfg.Exit, log: n.log}
-	n.votes = watchedVotes{n.db, watch}
-	cache, err := raft.NewLogCache(cachedLogs, &watchedLog{LogStore: n.db, disk: watch, took: n.metrics.fsync})
+	n.appends = &overlappedLog{LogStore: &watchedLog{LogStore: n.db, disk: watch, took: n.metrics.fsync}, replicates: n.replicates, before: n.cfg.appending}
+	n.votes = votesBehind{watchedVotes{n.db, watch}, n.appends}
+	cache, err := raft.NewLogCache(cachedLogs, n.appends)
 	if err != nil {
 		return nil, false, fmt.Errorf("node: %w", err)
 	}
@@ -226,7 +229,7 @@ func (n *Node) openPort() error {
 	}
 	n.port = newPort(n.cfg, ln, n.roster, n.welcome(n.followed(n.mux)))
 	n.control, n.bulk = newClient(n.port), newClient(n.port)
-	n.transport = &transport{acks: n.acks, abstains: n.abstains, taken: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	n.transport = &transport{log: n.appends, acks: n.acks, abstains: n.abstains, taken: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  raftLayer{n.port.raft, n.port},
 		MaxPool: raftPool,
 		Timeout: n.cfg.Timing.RPC,
@@ -398,7 +401,7 @@ func (n *Node) shutdown() error {
 		err = errors.Join(err, cerr)
 	}
 	if n.db != nil {
-		err = errors.Join(err, n.db.Close())
+		err = errors.Join(err, n.appends.synced(math.MaxUint64), n.db.Close())
 	}
 	return err
 }

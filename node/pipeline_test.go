@@ -30,7 +30,7 @@ func (r declined) Response() *raft.AppendEntriesResponse { return &raft.AppendEn
 func TestPipeline_ReadsOnWhereRaftDoesNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		inner := &answers{make(chan raft.AppendFuture)}
-		p := newPipeline(inner, newAcks(func() {}), "n2")
+		p := newPipeline(inner, newAcks(func() {}), new(overlappedLog), "n2")
 		defer p.Close()
 		for i := range 10 {
 			select {

@@ -42,6 +42,7 @@ func (w *world) powerCut(torn bool, ids ...string) (mend func()) {
 	for _, n := range off {
 		w.net.unplug(n.cfg.ID)
 		w.gates.set(n.cfg.ID, gate{})
+		w.gates.set(n.cfg.ID+ownAppends, gate{})
 		down.Go(func() { n.stop.Do(func() { n.shutdown() }) })
 	}
 	down.Wait()

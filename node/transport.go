@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// transport is Raft's network transport with four changes.
+// transport is Raft's network transport with five changes.
 //
 // It installs no heartbeat handler. Raft's fast path for heartbeats changes the
 // term beside the main loop, and logs can diverge (hashicorp/raft issue 695);
@@ -19,12 +19,15 @@ import (
 //
 // It records in acks what each peer has confirmed: reads are proved by it.
 //
+// It holds a confirmation back until this node has synced the same entries (see overlappedLog).
+//
 // It lets heartbeats carry a commit index (see commitFor). Raft's own carry
 // none, so that a follower of an idle leader would learn of the last commit only
 // when Timing.Commit runs out, and every read there would wait for it.
 type transport struct {
 	*raft.NetworkTransport
 	acks     *acks
+	log      *overlappedLog
 	abstains func() bool               // leaves the election to others for now
 	taken    chan raft.RPC             // what the intake lets through
 	raft     atomic.Pointer[raft.Raft] // nil until Raft has started
@@ -53,6 +56,9 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *
 	}
 	sent := t.acks.sending(id, req)
 	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	if err == nil {
+		err = t.log.holds(req)
+	}
 	if err == nil {
 		t.acks.record(id, req, resp, sent)
 	}
@@ -135,7 +141,7 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddres
 	if err != nil {
 		return nil, err
 	}
-	return newPipeline(inner, t.acks, id), nil
+	return newPipeline(inner, t.acks, t.log, id), nil
 }
 
 // stand has a node that is the only voter lead at once: it tells itself, as a
@@ -168,6 +174,7 @@ func (t *transport) Close() error {
 type pipeline struct {
 	raft.AppendPipeline
 	acks     *acks
+	log      *overlappedLog
 	peer     raft.ServerID
 	answered chan raft.AppendFuture
 	closed   chan struct{}
@@ -176,9 +183,9 @@ type pipeline struct {
 	sent map[*raft.AppendEntriesRequest]uint64 // the messages under way; Raft makes a new request for each
 }
 
-func newPipeline(inner raft.AppendPipeline, a *acks, peer raft.ServerID) *pipeline {
+func newPipeline(inner raft.AppendPipeline, a *acks, log *overlappedLog, peer raft.ServerID) *pipeline {
 	p := &pipeline{
-		AppendPipeline: inner, acks: a, peer: peer, sent: map[*raft.AppendEntriesRequest]uint64{},
+		AppendPipeline: inner, acks: a, log: log, peer: peer, sent: map[*raft.AppendEntriesRequest]uint64{},
 		answered: make(chan raft.AppendFuture), closed: make(chan struct{}),
 	}
 	go p.watch()
@@ -208,6 +215,9 @@ func (p *pipeline) watch() {
 		}
 		select {
 		case f := <-p.AppendPipeline.Consumer():
+			if p.log.holds(f.Request()) != nil {
+				continue
+			}
 			if f.Error() == nil { // the inner pipeline answers a future before it passes it on
 				p.acks.record(p.peer, f.Request(), f.Response(), p.sentAt(f.Request()))
 			}

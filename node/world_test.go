@@ -109,6 +109,7 @@ func (w *world) live(t *testing.T, span time.Duration) {
 		defer func() {
 			for _, id := range w.ids() {
 				w.gates.set(id, gate{})
+				w.gates.set(id+ownAppends, gate{})
 			}
 			w.stopAll()
 			for id, err := range w.exits {
@@ -147,6 +148,7 @@ func (w *world) equip(c *Config) {
 		w.gates.pass(id)
 		return ask(dir)
 	}
+	c.appending = func() { w.gates.pass(id + ownAppends) }
 	c.Wall = func() time.Time { return w.walls.now(id) }
 	c.LogStore = []LogStore{LogWAL, LogBolt}[(w.seed+uint64(id[len(id)-1]))%2] // neighbours differ
 	c.Timing.SnapshotEvery = 5 * time.Second
@@ -531,6 +533,13 @@ var troubles = []trouble{
 	{name: "leader crash", strike: func(w *world, id string) func() { return w.powerCut(false, w.leads(id)) }},
 	{name: "crash before the last append was written", strike: func(w *world, id string) func() {
 		w.gates.set(id, gate{shut: true})
+		w.wait(1)
+		return w.powerCut(false, id)
+	}},
+	{name: "leader crash after it has sent what it has not written", strike: func(w *world, id string) func() {
+		id = w.leads(id)
+		w.gates.set(id+ownAppends, gate{shut: true})
+		defer w.gates.set(id+ownAppends, gate{})
 		w.wait(1)
 		return w.powerCut(false, id)
 	}},

@@ -101,7 +101,7 @@ var fsmMutants = []mutant{
 	},
 	{
 		Name: "answers-out-of-the-hash", Breaks: "two nodes that answer differently have one running hash",
-		File: "fsm/machine.go", Old: "		sum.Write(encode(&outcomes[i]))\n", New: "		_ = outcomes[i].Encode()\n",
+		File: "fsm/machine.go", Old: "		sum.Write(outcomes[i].Encode())\n", New: "		_ = outcomes[i].Encode()\n",
 		By: check{"fsm", "^TestGolden$|^TestHash_", nil},
 	},
 	{
@@ -175,6 +175,16 @@ var nodeMutants = []mutant{
 		Name: "answers-unread", Breaks: "a leader's sender waits for ever behind a refusal of which Raft has read the answer",
 		File: "node/transport.go", Old: "			unread = append(unread, f)\n", New: "			p.answered <- f\n",
 		By: check{"node", "^TestPipeline_", nil},
+	},
+	{
+		Name: "leader-unsynced", Breaks: "an entry commits while it is on one follower's disk and not yet on the leader's",
+		File: "node/transport.go", Old: "if p.log.holds(f.Request()) != nil {", New: "if p.log == nil {",
+		By: check{"node", "^TestOverlap_", nil},
+	},
+	{
+		Name: "leader-unsynced-unpipelined", Breaks: "the same, for a follower that is not in a pipeline",
+		File: "node/transport.go", Old: "err = t.log.holds(req)", New: "err = t.log.synced(0)",
+		By: check{"node", "^TestOverlap_", nil},
 	},
 	{
 		Name: "followers-word", Breaks: "a leader takes a follower's word for a quorum, whatever term the follower is in",
