@@ -507,7 +507,7 @@ func (c *call) sourceRange() (body io.ReadCloser, size int64, err error) {
 }
 
 // buffer is what one stream holds of a body at a time.
-type buffer [128 << 10]byte
+type buffer [256 << 10]byte
 
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
