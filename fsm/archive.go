@@ -494,6 +494,9 @@ func ParseJobRecord(raw []byte) (JobRecord, error) {
 	if out.Job.ID == "" {
 		return out, errRecord
 	}
+	if e, ok := out.Job.creation(Mark{}); ok {
+		out.Steps = append([]Event{e}, out.Steps...)
+	}
 	return out, nil
 }
 

@@ -240,7 +240,7 @@ func (v *View) checkFeed(c *Check) {
 			c.failf("the feed tells %d times of %s at %v", told[at], what, at)
 		}
 	}
-	for _, e := range history.Scan(v, "") {
+	for e := range v.AllHistory() {
 		if !e.Imported { // no news
 			expect("a step of "+e.Job, e.Index, e.Ordinal)
 		}

@@ -317,14 +317,14 @@ func changeOf(r store.Reader, row feedRow, n note, at Mark) Change {
 // gone is what is said of a change whose record is not kept any more.
 const gone = "its record is not kept any more"
 
-func (c *Change) ofJob(r store.Reader, job string) {
+func (c *Change) ofJob(r store.Reader, job string) Job {
 	j, _ := jobs.Get(r, store.Str(job))
 	c.Job, c.User = job, j.User
+	return j
 }
 
 func (c *Change) readStep(r store.Reader, job string) {
-	c.ofJob(r, job)
-	e, ok := history.Get(r, c.key(store.Str(job)))
+	e, ok := c.ofJob(r, job).stepAt(r, c.Mark)
 	if !ok {
 		c.Event, c.Detail = onJob+"forgotten", gone
 		return

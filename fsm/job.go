@@ -69,6 +69,8 @@ type Job struct {
 	AutoConfirm bool       `cbor:"27,keyasint,omitempty"` // the last upload confirms it
 	Auto        *Execution `cbor:"28,keyasint,omitempty"` // and queues it, with this
 
+	CreatedBy string `cbor:"29,keyasint,omitempty"` // see [recordCreation]; "": its first step has a row
+
 	Imported int64    `cbor:"150,keyasint,omitempty"` // wall clock, ns, when it was brought over from another stack; see Import
 	Booked   []uint64 `cbor:"151,keyasint,omitempty"` // of an imported job: the entries with its bookings, see [bookingEntries]; from level 8 on
 }
@@ -227,7 +229,7 @@ func (c CreateJob) apply(tx *Tx) (Job, error) {
 	s := tx.current()
 	preset, known := s.Presets[c.Preset]
 	plan := u.plan(s)
-	cost := c.Items * preset.Price
+	cost, key := c.Items*preset.Price, store.Str(c.ID)
 	switch {
 	case !known:
 		return Job{}, Refuse(InvalidPreset, "no preset %q", c.Preset)
@@ -239,7 +241,7 @@ func (c CreateJob) apply(tx *Tx) (Job, error) {
 		return Job{}, Refuse(ConcurrencyLimit, "%d of %d jobs are open; finish or cancel one", u.ActiveJobs, plan.MaxConcurrency)
 	case u.Credits < cost:
 		return Job{}, Refuse(InsufficientCredits, "%d credits are needed, %d are left", cost, u.Credits)
-	case jobs.Has(tx, store.Str(c.ID)) || archived.Has(tx, store.Str(c.ID)) || c.ID == "":
+	case jobs.Has(tx, key) || archived.Has(tx, key) || c.ID == "":
 		return Job{}, invalid("job_id", "a new id is needed")
 	}
 	j := Job{
@@ -259,12 +261,12 @@ func (c CreateJob) apply(tx *Tx) (Job, error) {
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	j.Index, j.Ordinal = tx.position() // behind the debit's
 	j.follow(tx)
-	setTimer(tx, j.Deadline, jobDeadline, store.Str(j.ID))
-	record(tx, j.ID, nil, "", Created, tx.text("%d items of %s, %d credits", j.Total, j.Preset, cost))
+	addTimer(tx, j.Deadline, jobDeadline, key)
+	recordCreation(tx, &j)
 	for i := 0; i < j.Total && tx.level() < 9; i++ { // see [Job.sparse]
 		items.Add(tx.Tx, itemKey(j.ID, i), Item{Idx: i, Status: Pending})
 	}
-	jobs.Put(tx.Tx, store.Str(j.ID), j)
+	jobs.Add(tx.Tx, key, j)
 	return j, nil
 }
 

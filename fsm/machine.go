@@ -225,7 +225,7 @@ func (tx *Tx) proposal(p *Proposal) (Outcome, error) {
 	}
 	o, err := tx.command(p)
 	if err == nil {
-		answers.Put(tx.Tx, store.Str(p.Origin).Uint(p.Seq), o) // until the origin's floor passes it
+		answers.Add(tx.Tx, store.Str(p.Origin).Uint(p.Seq), o) // until the origin's floor passes it
 	}
 	return o, err
 }

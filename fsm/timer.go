@@ -106,6 +106,11 @@ func setTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
 	timers.Put(tx.Tx, timerKey(due, kind, ref), timer{kind, []byte(ref)})
 }
 
+// addTimer is setTimer for a ref that this command has made.
+func addTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
+	timers.Add(tx.Tx, timerKey(due, kind, ref), timer{kind, []byte(ref)})
+}
+
 // clearTimer takes back what setTimer added with the same words. No timer is due at 0.
 func clearTimer(tx *Tx, due int64, kind timerKind, ref store.Key) {
 	timers.Delete(tx.Tx, timerKey(due, kind, ref))

@@ -171,12 +171,6 @@ func (v *View) Item(job string, idx int) (Item, bool) {
 	return j.item(v, idx)
 }
 
-// History gives a job's transitions in order, from after a mark (zero: from the first).
-func (v *View) History(job string, after Mark) iter.Seq[Event] {
-	p := store.Str(job)
-	return only(history.ScanAfter(v, p, after.key(p)))
-}
-
 // Object finds a published object.
 func (v *View) Object(bucket, key string) (Object, bool) {
 	return objects.Get(v, objectKey(bucket, key))
@@ -390,19 +384,6 @@ func (v *View) AllItems() iter.Seq2[string, Item] {
 
 // AllLedger gives every ledger row, by user and in order.
 func (v *View) AllLedger() iter.Seq[LedgerEntry] { return only(ledger.Scan(v, "")) }
-
-// AllHistory gives every transition, by job and in order.
-func (v *View) AllHistory() iter.Seq[Event] { return only(history.Scan(v, "")) }
-
-// LastStep is the newest transition of the job itself; false if it has none.
-func (v *View) LastStep(job string) (Event, bool) {
-	for _, e := range history.Backward(v, store.Str(job), "") {
-		if e.Item == nil {
-			return e, true
-		}
-	}
-	return Event{}, false
-}
 
 // ReadyRow is an item in the ready queue.
 type ReadyRow struct {

@@ -67,23 +67,38 @@ func (b *buffer) of(t *space) map[Key]*bufferedRow {
 // row returns the buffered row at k. It is valid until the next call.
 func (tx *Tx) row(t *space, k Key) *bufferedRow {
 	tx.check()
-	b := tx.buffer
-	if r := b.of(t)[k]; r != nil {
+	if r := tx.buffer.of(t)[k]; r != nil {
 		return r
 	}
+	return tx.hold(t, k, tx.of(t).find(k))
+}
+
+// hold buffers a row as the layers have it.
+func (tx *Tx) hold(t *space, k Key, val []byte) *bufferedRow {
+	b := tx.buffer
 	if len(b.rows) == cap(b.rows) {
 		tx.store(nil)
 		tx.sum()
 		b.reset()
 	}
-	val := tx.of(t).find(k)
 	b.rows = append(b.rows, bufferedRow{space: t, key: k, val: val, stored: val != nil, summed: val})
 	r := &b.rows[len(b.rows)-1]
 	b.of(t)[k] = r
 	return r
 }
 
-func (tx *Tx) get(t *space, k Key) []byte { return tx.row(t, k).val }
+// get buffers only a row that exists: most that do not are asked for once, before they are added.
+func (tx *Tx) get(t *space, k Key) []byte {
+	tx.check()
+	if r := tx.buffer.of(t)[k]; r != nil {
+		return r.val
+	}
+	val := tx.of(t).find(k)
+	if val != nil {
+		tx.hold(t, k, val)
+	}
+	return val
+}
 
 // write changes a row; nil deletes it.
 func (tx *Tx) write(r *bufferedRow, val []byte) {
