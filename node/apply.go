@@ -185,18 +185,36 @@ func (r *proposer) finish(w *pending, o fsm.Outcome, err error) {
 	close(w.done)
 }
 
+// gathering counts for how many more groups a loop yields before it makes one. Who is woken runs next, so yielding lets the requests that
+// have arrived join. A lone request would only pay for the thread that it wakes.
+type gathering int
+
+func (g *gathering) yield() {
+	if *g > 0 {
+		runtime.Gosched()
+	}
+}
+
+func (g *gathering) took(alone bool) {
+	if *g = max(*g-1, 0); !alone {
+		*g = 32
+	}
+}
+
 // run sends groups until ctx ends; then nobody is left waiting.
 func (r *proposer) run(ctx context.Context) {
+	var gather gathering
 	for ctx.Err() == nil {
 		select {
 		case r.slots <- struct{}{}: // first the slot: more may wait by the time there is one
 		case <-ctx.Done():
 			continue
 		}
-		runtime.Gosched() // who is woken runs next: yielding lets the requests that have arrived join this group
+		gather.yield()
 		leader, changed := r.leader.get()
 		if leader != "" {
 			if g := r.take(); g != nil {
+				gather.took(len(g.waiting) == 1 && len(r.slots) == 1)
 				r.attempts.Go(func() {
 					r.attempt(ctx, leader, g)
 					r.passed(g)
@@ -521,11 +539,13 @@ func (b *batcher) close() {
 }
 
 func (b *batcher) run() {
+	var gather gathering
 	for {
 		b.slots <- struct{}{} // first the slot: more may be pending by the time there is one
 		for {
-			runtime.Gosched() // as in proposer.run
+			gather.yield()
 			if groups := b.take(b.least()); groups != nil {
+				gather.took(len(groups) == 1 && len(groups[0].proposals) == 1)
 				b.propose(groups)
 				break
 			}
