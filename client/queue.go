@@ -87,7 +87,7 @@ type ItemResult struct {
 // ResultReport is how items of a lease ended.
 type ResultReport struct {
 	Results []ItemResult `json:"results" limit:"required,min=1,max=64,dive"`
-	Next    *Poll        `json:"next,omitzero" limit:"dive"` // asks for more work in the same call, without waiting: wait_s is ignored
+	Next    *Poll        `json:"next,omitzero" limit:"dive"` // asks for more work in the same call, under a new poll_id and without waiting: wait_s is ignored
 }
 
 // Receipt answers results.

@@ -424,7 +424,7 @@ type ArchivedBooking struct {
 // segment of the archive, and what is hashed to say that nothing has changed.
 //
 // It is a run of rows, each as table, key and value, each of these behind its
-// length (a uvarint): the job's own row first, then its items, then its steps. Two
+// length (a uvarint): the job's own row first, then its items, then its steps that have rows. Two
 // nodes have the same bytes, since rows are encoded deterministically.
 
 // JobRecord is a job's record, read.

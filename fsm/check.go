@@ -187,6 +187,11 @@ func (v *View) checkJobs(c *Check) map[string]int {
 		done, final := 0, 0
 		list := v.Items(j.ID)
 		c.Items += len(list)
+		if j.sparse() {
+			if rows := items.Len(v, store.Str(j.ID)); rows > j.Total || rows < j.Total && v.Level() < 9 {
+				c.failf("job %s of %d items has rows of %d", j.ID, j.Total, rows)
+			}
+		}
 		for _, it := range list {
 			if it.final() {
 				final++
@@ -240,7 +245,12 @@ func (v *View) checkFeed(c *Check) {
 			c.failf("the feed tells %d times of %s at %v", told[at], what, at)
 		}
 	}
-	for e := range v.AllHistory() {
+	for _, j := range jobs.Scan(v, "") {
+		if e, ok := j.creation(Mark{}); ok {
+			expect("a step of "+e.Job, e.Index, e.Ordinal)
+		}
+	}
+	for _, e := range history.Scan(v, "") {
 		if !e.Imported { // no news
 			expect("a step of "+e.Job, e.Index, e.Ordinal)
 		}

@@ -428,7 +428,7 @@ type Cause string
 // The causes a worker may name, and Lost, which only the machine does.
 const (
 	Lost         Cause = "lost"          // nobody renewed the lease
-	Drain        Cause = "drain"         // given back by a worker that leaves
+	Drain        Cause = "drain"         // given back untouched, as by a worker that leaves
 	Preempted    Cause = "preempted"     // its machine was taken away
 	OutOfMemory  Cause = "oom"           // the GPU's or the machine's
 	BadInput     Cause = "bad_input"     // the picture itself

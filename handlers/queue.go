@@ -58,7 +58,7 @@ var queueRoutes = []route{
 	}),
 	on("POST", "/queue/leases/{lease_id}/results", worker, 200, (*Server).results, &spec{
 		id: "results", summary: "Report items of a lease", waits: true,
-		about: "With `next`, the answer brings the next lease if work is ready now. A refused report brings none.",
+		about: "With `next`, a poll with a new `poll_id`, the answer brings the next lease if work is ready now and no result is a failure. A refused report brings none.",
 		example: `{"results": [{"idx": 0, "status": "done",
 			"output_key": "outputs/u_a2b3c4d5e6f7g2h3i4j5/j_a2b3c4d5e6f7g2h3i4j5/0_result.png"}, {"idx": 1, "status": "failed",
 			"error": "CUDA out of memory", "cause": "oom"}]}`,
@@ -395,33 +395,6 @@ func (s *Server) results(c *call, in with[leaseID, client.ResultReport]) (out cl
 func (c *call) report(cmd fsm.Report) (client.Receipt, error) {
 	a, err := apply(c, cmd)
 	return client.Receipt{Processed: a.Processed, Duplicates: a.Duplicates, JobStatus: client.Status(a.JobStatus)}, err
-}
-
-// usualItems is Poll's max_items where it is left out. Only a body's top level gets usual values from its tags.
-const usualItems = 16
-
-// reportAndPoll has both on their way at once, so that they can share a commit. The receipt never waits for work, and does not fail
-// for the poll's sake.
-func (s *Server) reportAndPoll(c *call, cmd fsm.Report, next client.Poll) (client.Receipt, error) {
-	next.WaitS, next.MaxItems = 0, cmp.Or(next.MaxItems, usualItems)
-	want, err := c.wantOf(next)
-	if err != nil {
-		return client.Receipt{}, err
-	}
-	granted := make(chan *fsm.Grant, 1)
-	s.nextPolls.Go(func() {
-		a, _ := s.park(c, next, want) // the worker's next poll hears why there is nothing
-		granted <- a.Grant
-	})
-	receipt, err := c.report(cmd)
-	switch g := <-granted; {
-	case g == nil:
-	case err == nil:
-		receipt.Next, _ = workOf(c, g, lost(c.local(), next)) // a grant that nobody hears of runs out, as when an answer is lost
-	default:
-		_, _ = node.Apply(c, s.node, fsm.Release{Fence: g.Lease.Fence, Reason: string(fsm.Drain)}, node.By(c.by)) // likewise
-	}
-	return receipt, err
 }
 
 // release gives work back.

@@ -49,3 +49,23 @@ func TestResults_RefusedOnesTakeNoWork(t *testing.T) {
 		t.Errorf("after the refusals: %+v, %v", receipt, err)
 	}
 }
+
+func TestResults_APollIDUsedAgainNeitherReturnsNorReleasesTheLease(t *testing.T) {
+	h := newHouse(t)
+	h.signUp("pro").queued(2)
+	poll := m{"worker_id": "w", "poll_id": "p"}
+	lease := h.good(200, h.work("/queue/lease", poll)).Data
+	h.bad(fsm.ValidationFailed, h.reporting(lease, 7, poll))
+	if a := h.good(200, h.reporting(lease, 0, poll)).Data; a["processed"] != 1.0 || a["next"] != nil {
+		t.Errorf("answered %v", a)
+	}
+}
+
+func TestResults_AFailureBringsNoWork(t *testing.T) {
+	h := newHouse(t)
+	h.signUp("pro").queued(2)
+	report := m{"results": []m{{"idx": 0, "status": "failed", "cause": "model_missing"}}, "next": m{"worker_id": "w"}}
+	if a := h.good(200, h.work("/queue/leases/"+h.leased("w", 1)["lease_id"].(string)+"/results", report)).Data; a["processed"] != 1.0 || a["next"] != nil {
+		t.Errorf("answered %v", a)
+	}
+}

@@ -15,7 +15,7 @@ import (
 //
 //  1. An append returns early only on a leader that needs another voter to commit, and never with a change of configuration.
 //  2. The transport tells Raft of no follower's confirmation before the same entries are synced here.
-//  3. Every other use of the log, and each write of term or vote, waits for the append. So a node that steps down has synced all
+//  3. Whatever reads those entries, and each write of log, term or vote, waits for the append. So a node that steps down has synced all
 //     that it may confirm to its successor.
 //
 // It lies beneath Raft's LogCache, from which replication reads meanwhile.

@@ -220,6 +220,7 @@ func (s *Store) failed() error {
 func (s *Store) Close() error {
 	s.write.Lock()
 	s.closing = true
+	s.buffer.reset() // it points into the file
 	s.write.Unlock()
 	err := s.Flush()
 	b, f := s.retire()
@@ -394,7 +395,7 @@ type Stats struct {
 	Flushes   uint64        // since Open
 	FlushRows uint64        // rows that they wrote
 	FlushSize uint64        // bytes of them
-	LastFlush time.Duration // how long the last one took
+	LastFlush time.Duration // how long the last one took, without its pauses
 	FlushTime time.Duration // all of them together
 }
 
