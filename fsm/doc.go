@@ -95,7 +95,7 @@
 // A released level is frozen: whatever this version answers below the newest one, the released versions answer, too, byte for byte. So
 // nothing that differs from one build to the next may reach an answer or a row: the order of a map, the Unicode tables behind %q
 // ([sprintf] has its own), the name of a Go type. TestReplay applies the logs of released versions and holds every running hash. When a
-// level is released, its log joins them: `go test ./fsm -run TestReplay -record level11`, on the commit that is released.
+// level is released, its log joins them: `go test ./fsm -run TestReplay -record level12`, on the commit that is released.
 //
 // # Words
 //
