@@ -699,6 +699,12 @@ const koProblems = {
 };
 const all = { en, ko };
 
+// addWords registers the English and Korean text of one page (see the words directory).
+export function addWords(english, korean) {
+  Object.assign(en, english);
+  Object.assign(ko, korean);
+}
+
 const stored = () => {
   try {
     return localStorage.getItem('stoker.language');
