@@ -10,49 +10,18 @@ import {
 import { call, change, get, remember, session } from '/admin/api.js';
 import { switchLanguage, t } from '/admin/words.js';
 import { Failure, usePoll } from '/admin/parts.js';
-import { Overview } from '/admin/overview.js';
-import { Job, Jobs } from '/admin/jobs.js';
-import { Queue } from '/admin/queue.js';
-import { Workers } from '/admin/workers.js';
-import { User, Users } from '/admin/users.js';
-import { Payments } from '/admin/payments.js';
-import { Config } from '/admin/config.js';
-import { Webhooks } from '/admin/webhooks.js';
-import { Audit } from '/admin/audit.js';
-import { Tail } from '/admin/tail.js';
-
-const pages = {
-  overview: Overview,
-  jobs: Jobs,
-  queue: Queue,
-  workers: Workers,
-  users: Users,
-  payments: Payments,
-  config: Config,
-  webhooks: Webhooks,
-  audit: Audit,
-  tail: Tail,
-};
+import { GroupTabs, PageTabs } from '/admin/navigation.js';
+import { pages } from '/admin/pages.js';
 
 // where reads the address: #/jobs/j_1 is the page of one job.
 function where() {
-  const [page, id] = location.hash.replace(/^#\/?/, '').split('?')[0].split('/');
-  return { page: pages[page] ? page : 'overview', id: id ? decodeURIComponent(id) : '' };
+  const [name, id] = location.hash.replace(/^#\/?/, '').split('?')[0].split('/');
+  const page = pages.find((p) => p.name === name) ?? pages[0];
+  return { page, id: id ? decodeURIComponent(id) : '' };
 }
 
 // Keys that do something when no field has the focus: / searches, g and a letter goes to a page, ? lists them.
-const letters = {
-  o: 'overview',
-  j: 'jobs',
-  q: 'queue',
-  w: 'workers',
-  u: 'users',
-  p: 'payments',
-  c: 'config',
-  h: 'webhooks',
-  a: 'audit',
-  l: 'tail',
-};
+const letters = Object.fromEntries(pages.map((page) => [page.key, page.name]));
 
 function useKeys(help, seeks) {
   useEffect(() => {
@@ -147,7 +116,7 @@ function App() {
   useLayoutEffect(() => {
     // before the next key is pressed
     document
-      .querySelector('nav [aria-current]')
+      .querySelector('nav [aria-current=page]')
       ?.scrollIntoView({ block: 'nearest', inline: 'center' });
     document.querySelector(seeks.current ? 'main input[type=search]' : 'main')?.focus();
     seeks.current = false;
@@ -161,9 +130,8 @@ function App() {
     3000,
     [who],
   );
-  const wrong = (status.value?.problems || []).filter((p) => p.level !== 'notice').length;
   useEffect(() => {
-    document.title = `${t(at.page)}${at.id ? ' ' + at.id : ''} · Stoker`;
+    document.title = `${t(at.page.name)}${at.id ? ' ' + at.id : ''} · Stoker`;
   });
   const speak = html`
     <button
@@ -184,8 +152,7 @@ function App() {
     return html`
       <${LogIn} enter=${enter} over=${over} speak=${speak} />
     `;
-  const Page =
-    at.page === 'jobs' && at.id ? Job : at.page === 'users' && at.id ? User : pages[at.page];
+  const Page = (at.id && at.page.Detail) || at.page.View;
   const may = { operate: who.scope !== 'read', admin: who.scope === 'admin' };
   return html`
     <a
@@ -203,23 +170,7 @@ function App() {
         <img src="/admin/icon.svg" alt="" />
         Stoker
       </strong>
-      <nav aria-label="Stoker">
-        ${Object.keys(pages).map(
-          (p) => html`
-            <a href=${'#/' + p} aria-current=${at.page === p ? 'page' : null}>
-              ${t(p)}${
-                p === 'overview' &&
-                wrong > 0 &&
-                html`
-                  ${' '}
-                  <span class="count" title=${t('problems')}>${wrong}</span>
-                `
-              }
-            </a>
-          `,
-        )}
-        <a href="/docs">${t('api')}</a>
-      </nav>
+      <${GroupTabs} page=${at.page} problems=${status.value?.problems || []} />
       ${speak}
       <button
         onClick=${() => change('DELETE', '/admin/session').then(() => setWho(null), setStays)}
@@ -228,8 +179,9 @@ function App() {
         <span class="wide">${' '}(${who.name})</span>
       </button>
     </header>
+    <${PageTabs} page=${at.page} />
     <${Failure} error=${stays} />
-    <main id="main" tabindex="-1" key=${at.page + at.id}>
+    <main id="main" tabindex="-1" key=${at.page.name + at.id}>
       ${
         who.scope === 'read' &&
         html`

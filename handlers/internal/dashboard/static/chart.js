@@ -2,14 +2,14 @@
 import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
 import uPlot from '/admin/lib/uplot.js';
 
-const colours = ['--line1', '--line2'],
-  height = 130;
+const height = 130;
 const clock = (s) =>
   new Date(s * 1000).toLocaleTimeString([], { hour: 'numeric', minute: '2-digit' });
 
 // Chart draws series of points. data is [times, values, …]; names are the series'; span is how many seconds it shows, up to now; of a young
 // cluster fewer. Its legend has the values under the pointer, which all charts share; else the last ones.
-export function Chart({ title, unit, names, data, span }) {
+// Each series has a tone: 'good', 'bad' or 'warn' if it means that, otherwise 'info' or 'info2'.
+export function Chart({ title, unit, names, tones = ['info', 'info2'], data, span }) {
   const box = useRef(null),
     plot = useRef(null);
   const [under, setUnder] = useState(null);
@@ -46,7 +46,7 @@ export function Chart({ title, unit, names, data, span }) {
           {},
           ...names.map((label, i) => ({
             label,
-            stroke: colour(colours[i]),
+            stroke: colour('--' + tones[i]),
             width: 2,
             points: { show: false },
           })),
@@ -79,7 +79,7 @@ export function Chart({ title, unit, names, data, span }) {
           ${names.map(
             (_, i) => html`
               ${' '}
-              <b class=${'line' + (i + 1)}>${value(i, at)}</b>
+              <b class=${'tone-' + tones[i]}>${value(i, at)}</b>
             `,
           )}
         </span>

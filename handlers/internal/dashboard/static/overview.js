@@ -63,6 +63,15 @@ function columns(past, ...names) {
   return [times, ...values];
 }
 
+// The chart colors of the series that are not blue.
+const tones = {
+  errors_per_s: 'bad',
+  failed_per_s: 'bad',
+  done_per_s: 'good',
+  commit_p99_ms: 'info2',
+  leases: 'info2',
+};
+
 export function Overview({ status: { value: s, error } }) {
   const [shown, setShown] = useState('1h');
   const { value: past } = usePoll(() => get('/admin/history?for=' + shown), 10000, [shown]);
@@ -94,6 +103,7 @@ export function Overview({ status: { value: s, error } }) {
       title=${t(title)}
       unit=${unit}
       names=${names}
+      tones=${fields.map((field) => tones[field] ?? 'info')}
       data=${columns(past, ...fields)}
       span=${shown === '1h' ? 3600 : 86400}
     />

@@ -82,10 +82,10 @@ export const Card = ({ name, page, children }) => html`
 `;
 
 export const link = (page, id) => html`
-  <a class="id" href=${`#/${page}/${encodeURIComponent(id)}`}>${id}</a>
+  <a class="id" title=${id} href=${`#/${page}/${encodeURIComponent(id)}`}>${id}</a>
 `;
 export const worker = (id) => html`
-  <a class="id" href=${'#/workers' + query({ search: id })}>${id}</a>
+  <a class="id" title=${id} href=${'#/workers' + query({ search: id })}>${id}</a>
 `;
 
 // Long shows the beginning of a long text, and the rest when it is wanted.
@@ -118,25 +118,49 @@ export function When({ at }) {
   `;
 }
 
+function Heading({ column, sort, order, onSort }) {
+  const sorted = column.sort && column.sort === sort;
+  const direction = order === 'asc' ? 'ascending' : 'descending';
+  const choose = () => onSort(column.sort, sorted && order === 'desc' ? 'asc' : 'desc');
+  const label =
+    column.label ||
+    html`
+      <span class="hidden">${t('actions')}</span>
+    `;
+  return html`
+    <th
+      role="columnheader"
+      scope="col"
+      class=${column.numeric ? 'numeric' : null}
+      aria-sort=${sorted ? direction : null}
+    >
+      ${
+        column.sort
+          ? html`
+              <button class="sort" onClick=${choose}>${label}</button>
+            `
+          : label
+      }
+    </th>
+  `;
+}
+
 // Table says what is not there. Rows are arrays of cells; on a phone each is a card, whose lines bear the names of the columns. The roles
 // stay when it is laid out so.
-export function Table({ caption, head, rows, none }) {
+//
+// A column is a label, or { label, sort, numeric }. If it has a sort key, its heading calls
+// onSort(key, order), where the order is 'asc' or 'desc'.
+export function Table({ caption, head, rows, none, sort, order = 'desc', onSort }) {
+  const columns = head.map((column) => (column?.label ? column : { label: column }));
   return html`
     <div class="scroll" tabindex="0" role="region" aria-label=${caption}>
       <table role="table">
         <caption class="hidden">${caption}</caption>
         <thead role="rowgroup">
           <tr role="row">
-            ${head.map(
-              (h) => html`
-                <th role="columnheader" scope="col">
-                  ${
-                    h ||
-                    html`
-                      <span class="hidden">${t('actions')}</span>
-                    `
-                  }
-                </th>
+            ${columns.map(
+              (column) => html`
+                <${Heading} column=${column} sort=${sort} order=${order} onSort=${onSort} />
               `,
             )}
           </tr>
@@ -147,7 +171,13 @@ export function Table({ caption, head, rows, none }) {
               <tr role="row" key=${r.key}>
                 ${r.cells.map(
                   (c, i) => html`
-                    <td role="cell" data-label=${head[i] || null}>${c}</td>
+                    <td
+                      role="cell"
+                      class=${columns[i]?.numeric ? 'numeric' : null}
+                      data-label=${columns[i]?.label || null}
+                    >
+                      ${c}
+                    </td>
                   `,
                 )}
               </tr>
