@@ -3,8 +3,9 @@
 // It knows nothing of what it stores.
 //
 // There are few types. A Table is an ordered map from Key to a Go type, an Index
-// another order over one; both are package variables of whoever owns the
-// records. A Store is an open state. Tables are read through a Reader, which is
+// another order over one, and an Aggregate its counts and sums by group. All
+// are package variables of whoever owns the records.
+// A Store is an open state. Tables are read through a Reader, which is
 // a Tx inside Update, a View, or a Snapshot, and written through a Tx. What a
 // table gives is the reader's own; a Cache of few rows shares what it has decoded,
 // for whoever reads them all the time and changes nothing.
@@ -73,7 +74,8 @@
 //   - The digests that transactions give (Tx.TakeDigest) add up to what Sum finds
 //     in the rows, in whatever order they were written.
 //   - An index has exactly the positions that its function gives for the rows of
-//     its table, in every generation that a reader can see.
+//     its table, in every generation that a reader can see. Likewise, an aggregate
+//     equals the sum of its table's rows.
 //   - Open hands bbolt only a file whose every reachable page was checked, or that
 //     was closed in order and is of the size, time and meta pages that it was left
 //     with. After a crash of any kind there is no such word.

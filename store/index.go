@@ -98,6 +98,10 @@ func scanIndex(r Reader, x *space, in interval, backward bool, yield func(Key, [
 // moved takes a row from its old positions to its new ones; what it keeps is not written again.
 func (tx *Tx) moved(x *space, k Key, from, to []Key) {
 	tx.check()
+	if x.aggregate {
+		tx.regroup(x, from, to)
+		return
+	}
 	for _, p := range from {
 		if !slices.Contains(to, p) {
 			tx.set(x, position(p, k), nil)
@@ -188,20 +192,28 @@ func dropIndex(b *bolt.Bucket, name string) error {
 func buildIndex(b *bolt.Bucket, d *space) error {
 	type row struct {
 		position string
-		primary  Key
+		value    []byte
 	}
 	var rows []row // a bucket must not change while a cursor walks it
+	totals := map[Key]Total{}
 	eachIn(b, d.table.prefix, func(k, v []byte) {
 		primary := Key(k[len(d.table.prefix):])
 		for _, p := range d.derive(primary, unseal(k, v)) {
-			rows = append(rows, row{d.prefix + string(position(p, primary)), primary})
+			if d.aggregate {
+				totals[groupOf(p)] = totals[groupOf(p)].plus(p, 1)
+			} else {
+				rows = append(rows, row{d.prefix + string(position(p, primary)), primarySize(primary)})
+			}
 		}
 	})
+	for group, total := range totals {
+		rows = append(rows, row{d.prefix + string(group), total.encode()})
+	}
 	// bbolt splits a node only at the commit: out of order, each row would move half of those before it.
 	sort.Slice(rows, func(i, j int) bool { return rows[i].position < rows[j].position })
 	for _, r := range rows {
 		k := []byte(r.position)
-		if err := b.Put(k, seal(k, primarySize(r.primary))); err != nil {
+		if err := b.Put(k, seal(k, r.value)); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,8 @@ type space struct {
 	// Of an index, to build it without its type:
 	table  *space
 	derive func(k Key, raw []byte) []Key // the index keys of one record
+
+	aggregate bool // the space holds an Aggregate's totals instead of positions
 }
 
 // MaxKey is the longest key that Put takes, in bytes: bbolt's 32768 less a
