@@ -8,6 +8,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/cli"
 	"github.com/akfldk1028/stoker/internal/cli/hooks"
 	"github.com/akfldk1028/stoker/internal/lab/bench"
+	"github.com/akfldk1028/stoker/internal/lab/jobbench"
 )
 
 // benchCommand is `stoker bench`. It is declared here because it imports server packages.
@@ -18,5 +19,5 @@ type benchCommand struct {
 func main() {
 	all := hooks.New()
 	all.More = []any{&benchCommand{}}
-	os.Exit(cli.Run(os.Args[1:], all))
+	os.Exit(jobbench.RunProfiled(func() int { return cli.Run(os.Args[1:], all) }))
 }

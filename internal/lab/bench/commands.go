@@ -1,9 +1,13 @@
 package bench
 
-import "github.com/akfldk1028/stoker/internal/lab/campaign"
+import (
+	"github.com/akfldk1028/stoker/internal/lab/campaign"
+	"github.com/akfldk1028/stoker/internal/lab/jobbench"
+)
 
 // Commands is `stoker bench`.
 type Commands struct {
+	Job       jobbench.Job      `cmd:"" help:"Measure whole jobs with their images, from the first upload to the last download."`
 	Create    Create            `cmd:"" help:"Measure job creation (POST /jobs), compared with etcd."`
 	Callback  Callback          `cmd:"" help:"Measure result callbacks with one item each."`
 	Grants    Grants            `cmd:"" help:"Measure leasing and reporting items, compared with NATS JetStream."`

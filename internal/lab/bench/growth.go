@@ -75,10 +75,10 @@ type GrowthLevel struct {
 
 // GrowthRatio is what clients met in the cluster and in the one without a past, in turn.
 type GrowthRatio struct {
-	Full  []SpeedRun `json:"full"` // by round
-	Empty []SpeedRun `json:"empty"`
-	P50   Spread     `json:"p50"` // the one by the other, of runs of one round
-	P99   Spread     `json:"p99"`
+	Full  []SpeedRun    `json:"full"` // by round
+	Empty []SpeedRun    `json:"empty"`
+	P50   report.Spread `json:"p50"` // the one by the other, of runs of one round
+	P99   report.Spread `json:"p99"`
 }
 
 // Run measures and prints.
@@ -169,7 +169,7 @@ func (c *Growth) turns(ctx context.Context, full, empty *past, what func(*past) 
 		}
 		g.Empty, g.Full = append(g.Empty, without), append(g.Full, with)
 	}
-	g.P50, g.P99 = ratios(g.Full, g.Empty, SpeedRun.p50), ratios(g.Full, g.Empty, SpeedRun.p99)
+	g.P50, g.P99 = report.Ratios(g.Full, g.Empty, SpeedRun.p50), report.Ratios(g.Full, g.Empty, SpeedRun.p99)
 	return g, nil
 }
 
@@ -179,8 +179,8 @@ type GrowthCopies struct {
 	Snapshot []CopyTimes `json:"snapshot"` // while a node took a snapshot, as it does each 8192 entries
 	Backup   []CopyTimes `json:"backup"`   // while `stoker backup` made a backup, on the same machine
 	// p99 of a round by that of the round's quiet time.
-	SnapshotP99 Spread `json:"snapshot_p99"`
-	BackupP99   Spread `json:"backup_p99"`
+	SnapshotP99 report.Spread `json:"snapshot_p99"`
+	BackupP99   report.Spread `json:"backup_p99"`
 }
 
 // CopyTimes is a part of a round: so many seconds, and what was created in it.
@@ -204,7 +204,7 @@ func (c *Growth) copies(ctx context.Context, r *rig.Rig) (*GrowthCopies, error) 
 			return nil, err
 		}
 	}
-	g.SnapshotP99, g.BackupP99 = ratios(g.Snapshot, g.None, CopyTimes.p99), ratios(g.Backup, g.None, CopyTimes.p99)
+	g.SnapshotP99, g.BackupP99 = report.Ratios(g.Snapshot, g.None, CopyTimes.p99), report.Ratios(g.Backup, g.None, CopyTimes.p99)
 	return g, nil
 }
 

@@ -61,28 +61,11 @@ type SpeedRun struct {
 
 // SpeedRatio is the cluster by another system, over the rounds.
 type SpeedRatio struct {
-	Against    string `json:"against"`
-	Clients    int    `json:"clients"`
-	Throughput Spread `json:"throughput"`
-	P50        Spread `json:"p50"`
-	P99        Spread `json:"p99"`
-}
-
-// Spread is a median and what lies around it.
-type Spread struct {
-	Median float64 `json:"median"`
-	Least  float64 `json:"least"`
-	Most   float64 `json:"most"`
-}
-
-// ratios is the spread of a figure of some runs by that of others, round by round. There is at least one.
-func ratios[R any](of, by []R, figure func(R) float64) Spread {
-	n, values := len(of), make([]float64, len(of))
-	for i := range of {
-		values[i] = figure(of[i]) / figure(by[i])
-	}
-	slices.Sort(values)
-	return Spread{Median: (values[(n-1)/2] + values[n/2]) / 2, Least: values[0], Most: values[n-1]}
+	Against    string        `json:"against"`
+	Clients    int           `json:"clients"`
+	Throughput report.Spread `json:"throughput"`
+	P50        report.Spread `json:"p50"`
+	P99        report.Spread `json:"p99"`
 }
 
 func (r SpeedRun) throughput() float64 { return r.PerSecond }
@@ -198,7 +181,7 @@ func (f *SpeedFigures) compare() {
 		for _, n := range clients {
 			ours, theirs := f.of(names[0], n), f.of(name, n)
 			f.Ratios = append(f.Ratios, SpeedRatio{
-				Against: name, Clients: n, Throughput: ratios(ours, theirs, SpeedRun.throughput), P50: ratios(ours, theirs, SpeedRun.p50), P99: ratios(ours, theirs, SpeedRun.p99),
+				Against: name, Clients: n, Throughput: report.Ratios(ours, theirs, SpeedRun.throughput), P50: report.Ratios(ours, theirs, SpeedRun.p50), P99: report.Ratios(ours, theirs, SpeedRun.p99),
 			})
 		}
 	}
@@ -237,9 +220,6 @@ func (f *SpeedFigures) Print(out io.Writer) {
 	}
 	t.Render()
 }
-
-// String is the median with its spread.
-func (s Spread) String() string { return fmt.Sprintf("%.2f (%.2f to %.2f)", s.Median, s.Least, s.Most) }
 
 // plot draws, over the numbers of clients, what each system did in a second and its times, of the middling round. The bare server is
 // left out: beside it nothing could be told apart.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/internal/lab/drive"
+	"github.com/akfldk1028/stoker/internal/lab/report"
 )
 
 // brief is over in a moment.
@@ -60,7 +61,7 @@ func TestSpeedFigures_ratios(t *testing.T) {
 		add(i+1, "etcd", per/2, 8)
 	}
 	f.compare()
-	if r := f.Ratios[0]; r.Against != "etcd" || r.Throughput != (Spread{2, 2, 2}) || r.P99 != (Spread{0.5, 0.5, 0.5}) {
+	if r := f.Ratios[0]; r.Against != "etcd" || r.Throughput != (report.Spread{Median: 2, Least: 2, Most: 2}) || r.P99 != (report.Spread{Median: 0.5, Least: 0.5, Most: 0.5}) {
 		t.Errorf("%+v", r)
 	}
 	if m := median(f.of("stoker", 64), SpeedRun.throughput); m.Round != 1 {

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package jobbench
+
+import "errors"
+
+func freeDiskSpace(string) (int64, error) {
+	return 0, errors.New("this benchmark needs Linux, because it reads CPU time and memory from /proc")
+}
+
+func syncFilesystem(string) {}

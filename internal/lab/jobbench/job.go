@@ -1,0 +1,128 @@
+package jobbench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/akfldk1028/stoker/internal/lab/report"
+	"github.com/akfldk1028/stoker/internal/lab/rig"
+)
+
+// Job is `stoker bench job`.
+type Job struct {
+	Size    []string      `default:"300kB,3MB" help:"Sizes of a photo and of its result."`
+	For     time.Duration `name:"for" default:"8s" help:"How long the phones start jobs in each measurement (per system, size and round)."`
+	Rounds  int           `default:"3" help:"Number of rounds. Each round measures all systems in turn."`
+	Phones  int           `default:"16" help:"Number of phones. Each runs one job at a time."`
+	Workers int           `default:"16" help:"Number of workers."`
+	Binary  string        `type:"existingfile" metavar:"FILE" help:"Binary that the nodes run (default: this one)."`
+	Before  string        `type:"existingfile" metavar:"FILE" help:"Also measure this Stoker binary in each round, and compare with it."`
+	Profile string        `type:"path" metavar:"DIR" help:"Write a CPU profile of each node to this directory."`
+	Dir     string        `default:"/var/tmp" type:"path" metavar:"DIR" help:"Directory for the servers' temporary data. It must be on a disk."`
+	JSON    bool          `name:"json" help:"Print the output as JSON."`
+	Limit   time.Duration `default:"30m" help:"Time limit for the whole run."`
+}
+
+// Help describes the workload.
+func (*Job) Help() string {
+	return `Phones and workers run whole jobs on three nodes. A phone creates a job, uploads four photos, confirms and
+executes. A worker leases the job, downloads each photo, uploads a result of the same size and a 30 kB preview,
+and reports. The phone reads the job and downloads the previews and results. Every download is verified.
+
+An image is one photo with its result and preview. Time and CPU are counted until all three copies of every
+upload exist. Each measurement starts new servers, and each ratio compares two measurements of one round.
+
+  stoker bench job
+  stoker bench job --size 300kB --before ./stoker-old       # the effect of a change
+  stoker bench job --size 3MB --rounds 1 --profile prof && go tool pprof -top prof/stoker-3MB-*`
+}
+
+// Run measures and prints.
+func (j *Job) Run(ctx context.Context, out io.Writer) error {
+	return report.Measure(ctx, out, "job", j.JSON, j.Limit, j.Measure)
+}
+
+// contender is a system to measure.
+type contender struct {
+	name  string
+	start starter
+}
+
+// Measure runs all rounds.
+func (j *Job) Measure(ctx context.Context) (*Figures, error) {
+	workloads, err := j.workloads()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := freeDiskSpace(j.Dir); err != nil {
+		return nil, err
+	}
+	contenders := []contender{{stokerName, stokerStarter(j.Binary)}}
+	if j.Before != "" {
+		contenders = append(contenders, contender{beforeName, stokerStarter(j.Before)})
+	}
+	figures := &Figures{Machine: rig.Machine(), Phones: j.Phones, Workers: j.Workers, Rounds: j.Rounds}
+	for _, w := range workloads {
+		order := slices.Clone(contenders)
+		for round := 1; round <= j.Rounds; round++ {
+			for _, c := range order {
+				m, err := j.measureOnce(ctx, c, w, round)
+				if err != nil {
+					return nil, fmt.Errorf("%s at %s: %w", c.name, formatSize(w.photoSize), err)
+				}
+				figures.Measurements = append(figures.Measurements, m)
+			}
+			slices.Reverse(order) // so that a drift in the host's speed favors no system
+		}
+	}
+	figures.computeRatios()
+	return figures, nil
+}
+
+// workloads validates the flags and returns one workload per size.
+func (j *Job) workloads() ([]workload, error) {
+	if j.Phones < nodeCount || j.Workers < nodeCount {
+		return nil, fmt.Errorf("--phones and --workers must be at least %d, one per node", nodeCount)
+	}
+	if j.Rounds < 1 || j.For <= 0 || len(j.Size) == 0 {
+		return nil, errors.New("--rounds and --for must be positive, and --size must not be empty")
+	}
+	var workloads []workload
+	for _, text := range j.Size {
+		size, err := parseSize(text)
+		if err != nil {
+			return nil, fmt.Errorf("--size: %w", err)
+		}
+		if w := (workload{size, j.Phones, j.Workers}); !slices.Contains(workloads, w) {
+			workloads = append(workloads, w)
+		}
+	}
+	return workloads, nil
+}
+
+func (j *Job) measureOnce(ctx context.Context, c contender, w workload, round int) (m Measurement, err error) {
+	size, start := formatSize(w.photoSize), c.start
+	if j.Profile != "" {
+		if err := os.MkdirAll(j.Profile, 0o755); err != nil {
+			return m, err
+		}
+		start = withProfiles(start, filepath.Join(j.Profile, fmt.Sprintf("%s-%s-round%d", c.name, size, round)))
+	}
+	err = withLoad(ctx, j.Dir, start, w, func(l *load) (err error) {
+		m, err = l.measure(j.For)
+		return err
+	})
+	if err != nil {
+		return m, err
+	}
+	m.Round, m.System, m.Size = round, c.name, size
+	fmt.Fprintf(os.Stderr, "%s, round %d of %d: %s, %.1f images/s, %.1f ms CPU per image, %.1f s for the last copies\n",
+		size, round, j.Rounds, c.name, m.ImagesPerSecond, m.ServerCPU, m.CopyWait)
+	return m, nil
+}
