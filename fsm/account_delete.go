@@ -119,6 +119,7 @@ func closeAccount(tx *Tx, ref store.Key) {
 		tx.putRefunded(User{
 			ID: id, Plan: u.Plan, Credits: u.Credits, ActiveJobs: u.ActiveJobs, CreatedAt: u.CreatedAt, Imported: u.Imported, Deleted: max(tx.wall(), 1),
 		})
+		tx.recountSubscriber(id)
 		erasures.Put(tx.Tx, k, id)
 	}
 	tx.say(note{Kind: noteAccount, Of: account, Text: "deleted"})

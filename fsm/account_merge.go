@@ -163,7 +163,9 @@ func (tx *Tx) merge(from User, into *User) {
 		aliases.Delete(tx.Tx, store.Str(from.ID).Str(id))
 		aliases.Put(tx.Tx, store.Str(into.ID).Str(id), id)
 	}
+	into.LastActive = max(into.LastActive, from.LastActive)
 	users.Put(tx.Tx, store.Str(into.ID), *into)
+	tx.recountSubscriber(from.ID)
 	dropExport(tx, store.Str(from.ID))
 	dropExport(tx, store.Str(into.ID))
 	tx.say(note{Kind: noteAccount, Of: from.ID, Text: "merged", Why: tx.text("into %s", into.ID)})

@@ -57,6 +57,7 @@ func (a *auditor) audit(m *Machine, context string, full bool) {
 	a.copies()
 	a.envelope()
 	a.timers()
+	a.usage()
 	a.checked()
 }
 

@@ -255,6 +255,7 @@ func (c LeftUser) apply(tx *Tx) (CellMove, error) {
 	tx.forgetBilling(&u)
 	u.Away = Left
 	users.Put(tx.Tx, store.Str(u.ID), u)
+	tx.recountMovedUser(u.ID)
 	return m.step(tx, MoveLeft), nil
 }
 
@@ -539,6 +540,7 @@ func (c SettleUser) apply(tx *Tx) (CellMove, error) {
 	u.Away, u.Revoked = "", c.Revoked
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	tx.settleArrivedBilling(u.ID)
+	tx.recountMovedUser(u.ID)
 	return m.step(tx, MoveSettled), nil
 }
 

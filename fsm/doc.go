@@ -58,6 +58,8 @@
 //   - An allowance is never part of a balance: it enters the ledger with the debit that spends it, and leaves it with the refund. An account
 //     keeps the start credits of one user at most.
 //   - A deleted user's row and ledger stay, and nothing leads to them from a person.
+//   - Usage totals are written by the entry that causes them, and no archiving, deletion or merge changes a past day's. The exception is
+//     revenue, which is always the sum of the credited payments of the users who live in this cell.
 //   - A version of the settings never changes and is never removed. A job keeps the
 //     price, budgets, times and sizes of the version it was created under.
 //

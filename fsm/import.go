@@ -593,7 +593,7 @@ func (c OldJob) take(tx *Tx, s *Settings, booked []uint64) {
 	}
 	if c.Refund > 0 {
 		u, _ := users.Get(tx, store.Str(c.User))
-		book(tx, &u, "refund", c.Refund, c.ID)
+		bookWithoutUsage(tx, &u, "refund", c.Refund, c.ID) // its debit was not counted either
 		if u.OldPlan != "" {
 			u.OldCredits += c.Refund // as the other stack gives it back, if it cancels the job, too
 			c.noteRefund(tx)

@@ -249,6 +249,7 @@ func argumentsOf(v *View) map[string][]any {
 	o, _ := v.Object("photos", "inputs/u1/created/0.jpg")
 	list := ListQuery{Bucket: "photos", Max: 100, Delimiter: "/"}
 	stretch := ReadStretch(filedStretch)
+	days := []any{firstDay, DayOf(v.Wall())}
 	var folded Mark
 	for f := range v.BroughtForward("u1") {
 		folded = f.Mark()
@@ -284,6 +285,8 @@ func argumentsOf(v *View) map[string][]any {
 		"Plan": {"free"}, "Preset": {"interior"}, "SettingsOf": {uint64(1)}, "MayDeploy": {Settings{}, uint64(0)},
 		"Hook": {"shop"}, "HookAhead": {hook}, "Deliveries": {"shop", DeliveryState(""), Mark{}},
 		"Account": {"alias"}, "Caller": {"alias"}, "Aliases": {"u1"}, "SameAccount": {"alias", "u1"}, "Links": {"u1"}, "KnowsIdentity": {ann}, "JobIDs": {"u1"},
+		"DailyUsage": days, "PresetUsage": days, "Revenue": days, "Subscribers": days, "ActiveUsers": days, "DailyActiveUsers": days,
+
 		"Subscriptions": {"u1"}, "PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
 		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},
 		"Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},

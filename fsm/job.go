@@ -141,6 +141,7 @@ func step(tx *Tx, j *Job, to Status, budget int64, detail Text) {
 		j.Deadline = tx.now() + budget
 		setTimer(tx, j.Deadline, jobDeadline, store.Str(j.ID))
 	}
+	tx.countJobStep(j, to)
 	from := j.Status
 	j.Status, j.UpdatedAt = to, tx.wall()
 	record(tx, j.ID, nil, from, to, detail)
@@ -292,6 +293,8 @@ func (c CreateJob) open(tx *Tx, lastCheck func(Job, Params) *Refusal) (Job, erro
 	if cost > 0 {
 		tx.debitJob(&u, &j, cost)
 	}
+	tx.countActiveUser(&u)
+	tx.countForPreset(j.Preset, PresetUsage{Created: 1})
 	u.ActiveJobs++
 	users.Put(tx.Tx, store.Str(u.ID), u)
 	j.Index, j.Ordinal = tx.position() // behind the debit's

@@ -23,6 +23,12 @@ var ledger = store.NewTable[LedgerEntry]("ledger") // (user, index, ordinal)
 // book changes the user's credits and says so in the ledger. The caller writes
 // the user's row.
 func book(tx *Tx, u *User, typ string, amount int64, ref string) {
+	tx.countCredits(typ, amount)
+	bookWithoutUsage(tx, u, typ, amount, ref)
+}
+
+// bookWithoutUsage is book for an entry that the usage totals leave out.
+func bookWithoutUsage(tx *Tx, u *User, typ string, amount int64, ref string) {
 	u.Credits += amount
 	u.StartCredits = min(u.StartCredits, u.Credits)
 	tally(&tx.changes.Tally.Credits, typ, max(amount, -amount))

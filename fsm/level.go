@@ -79,6 +79,9 @@ func (tx *Tx) rise(level uint64) error {
 	if level > Level {
 		return fmt.Errorf("level %d, supported up to %d: %w", level, Level, errTooNew)
 	}
+	if tx.m.Epoch != 0 && tx.level() < LevelUsage && level >= LevelUsage {
+		tx.startUsage()
+	}
 	if level > tx.level() {
 		tx.m.Level = level
 	}

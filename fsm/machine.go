@@ -206,6 +206,7 @@ func (tx *Tx) entry(e Entry) ([]Outcome, error) {
 		}
 		sum.Write(outcomes[i].Encode())
 	}
+	tx.flushUsage()
 	tx.publishNotes()
 	if spoil != nil {
 		spoil(tx)
@@ -311,6 +312,8 @@ type Tx struct {
 	notes     []note // what it has changed so far
 	feedFresh *int64 // the machine's
 	through   string // the worker that changes items now, see feed.go
+
+	usage pendingUsage
 }
 
 // now is the machine's clock in nanoseconds: for deadlines.

@@ -436,6 +436,7 @@ func (m *model) compareUser(v *View, id string) error {
 		OldPlan: u.oldPlan, OldCredits: u.oldCredits}
 	want.StartCredits = got.StartCredits // see TestFreeCredits_MatchModel
 	want.Entitlements = got.Entitlements // see the transcripts about subscriptions
+	want.LastActive = got.LastActive     // see TestActiveUsers_areDistinctInEveryPeriod
 	if got != want || u.imported != (got.Imported != 0) {
 		return fmt.Errorf("user %+v, the model has %+v", got, want)
 	}

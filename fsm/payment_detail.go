@@ -313,6 +313,7 @@ func (tx *Tx) joinPayments(kept, dropped Payment) Payment {
 // replacePayment deletes a row and makes all of its IDs refer to another payment.
 func replacePayment(tx *Tx, dropped, kept Payment) {
 	payments.Delete(tx.Tx, paymentKey(dropped.Provider, dropped.ID))
+	tx.uncountPayment(dropped)
 	for _, id := range append(otherPaymentIDs(tx, dropped), dropped.ID) {
 		addPaymentName(tx, kept, id)
 	}
@@ -530,7 +531,10 @@ func summaryLines(product string, quantity, until int64) []PaymentLine {
 	return []PaymentLine{line}
 }
 
-func putPayment(tx *Tx, p Payment) { putIfChanged(tx, payments, paymentKey(p.Provider, p.ID), p) }
+func putPayment(tx *Tx, p Payment) {
+	putIfChanged(tx, payments, paymentKey(p.Provider, p.ID), p)
+	tx.recountPayment(p)
+}
 
 // putIfChanged skips the write if the row is already stored, as it is for a repeated event.
 func putIfChanged[V any](tx *Tx, table *store.Table[V], key store.Key, row V) {

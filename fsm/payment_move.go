@@ -235,5 +235,5 @@ func (tx *Tx) forgetBilling(u *User) {
 
 func (c SettleUser) rows(v outlook) int {
 	paid, owned := billingRecordsOf(v, c.User)
-	return 4*(len(paid)+len(owned)) + SetPlan{User: c.User}.rows(v)
+	return (4+rowsPerRecount)*(len(paid)+len(owned)) + SetPlan{User: c.User}.rows(v)
 }

@@ -138,6 +138,7 @@ func (tx *Tx) derivePlan(u *User, e Entitlements) {
 	tx.setPeriod(u, best)
 	tx.changePlan(u, best.Plan)
 	putIfChanged(tx, users, store.Str(u.ID), *u)
+	tx.recountSubscriber(u.ID)
 }
 
 // setPeriod sets the timer that ends a paid plan. Only the best plan needs one: when it fires, the

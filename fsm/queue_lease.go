@@ -88,6 +88,7 @@ func takeFromLease(tx *Tx, it *Item) {
 	l.Held = slices.DeleteFunc(l.Held, func(i int) bool { return i == it.Idx })
 	if len(l.Held) == 0 {
 		l.Ended = endedDone
+		tx.countEndedLease(l)
 		setTimer(tx, tx.now()+leaseAfterlife, leaseOld, store.Uint(l.Fence))
 		tx.changes.lease(LeaseChange{Fence: l.Fence, Ended: true})
 	}

@@ -84,6 +84,7 @@ func (c Report) apply(tx *Tx) (Reported, error) {
 // when it is done, or failed for good through no fault of the worker.
 func conclude(tx *Tx, j *Job, it *Item, worker string, res ItemResult, unfenced bool) *failure {
 	res = res.knownAt(tx.level())
+	tx.countGPUTime(j.Preset, res.GPUMillis)
 	if res.Done {
 		j.External = j.External || res.External != nil
 		if problem := acceptOutputs(tx, *j, it, res, unfenced); problem != "" {

@@ -44,6 +44,9 @@ var tables = []table{
 	state("links", links), state("aliases", aliases), state("erasures", erasures), state("exports", exports),
 	state("payments", payments), state("paymentNames", paymentNames), state("unreadEvents", unreadEvents),
 	state("subscriptions", subscriptions), state("purchaseTransfers", purchaseTransfers),
+	state("dailyUsage", dailyUsage), state("presetUsage", presetUsage), state("activeUsers", activeUsers),
+	state("dailyRevenue", dailyRevenue), state("countedPayments", countedPayments),
+	state("subscriberChanges", subscriberChanges), state("countedSubscribers", countedSubscribers),
 }
 
 func state[V any](name string, t *store.Table[V]) table {

@@ -50,6 +50,8 @@ const (
 
 	deletionDue timerKind = 190 // ref: user
 	exportOld   timerKind = 191 // ref: user
+
+	usageBackfillDue timerKind = 290 // ref: the last payment that was counted
 )
 
 // fires says what each kind does. It is filled in init because what fires may
@@ -101,6 +103,8 @@ func init() {
 
 		deletionDue: closeAccount,
 		exportOld:   dropExport,
+
+		usageBackfillDue: backfillUsage,
 	}
 }
 

@@ -45,7 +45,7 @@ func catalogVerb(s *stage, w words) ([]act, error) {
 // created the event (default: now).
 //
 //	user=u1 [sandbox] [transfer=u2]                  the customer, who may receive the purchases of u2
-//	pay=in1,pi1 [summary] lines=KIND/PRODUCT[/QUANTITY[/START/END]],…   a payment of 10.00 USD
+//	pay=in1,pi1 [summary] lines=KIND/PRODUCT[/QUANTITY[/START/END]],…   a payment of price=, by default "10.00 USD"
 //	refunded=50 | disputed=CENTS [closed]            a reversal of that payment
 //	sub=s1 [state=canceling] [ended] [covers=in0]    a subscription
 //	until=PRODUCT/DAY [expired]                      a new end of its period
@@ -64,7 +64,7 @@ func paymentEventVerb(s *stage, w words) ([]act, error) {
 	if w.has("pay") {
 		c.Payment = &PaymentFact{IDs: w.list("pay")}
 		for _, text := range w.list("lines") {
-			c.Payment.Source, c.Payment.Money = SourceInvoice, "10.00 USD"
+			c.Payment.Source, c.Payment.Money = SourceInvoice, cmp.Or(w["price"], "10.00 USD")
 			c.Payment.Lines = append(c.Payment.Lines, parsePaymentLine(text))
 		}
 		if w.has("summary") {

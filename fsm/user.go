@@ -43,6 +43,8 @@ type User struct {
 	Claimed  bool   `cbor:"181,keyasint,omitempty"` // a sign-in has found it by Email
 	DeleteAt int64  `cbor:"182,keyasint,omitempty"` // machine clock: when its deletion is due
 	Deleted  int64  `cbor:"183,keyasint,omitempty"` // wall clock, ns
+
+	LastActive Day `cbor:"320,keyasint,omitempty"` // the last day with a new job, from LevelUsage on
 }
 
 var (
@@ -122,6 +124,7 @@ func (tx *Tx) newUser(id, device string) User {
 		devices.Put(tx.Tx, store.Str(device), u.ID)
 	}
 	tx.changes.Tally.Users++
+	tx.countSignUp()
 	return u
 }
 

@@ -234,6 +234,8 @@ func (t timer) rows(r store.Reader) int {
 		return 16 + rowsExpiredExternal(r, ref)
 	case externalFilesDue:
 		return 16 + rowsExternalDrop*externalDropStep
+	case usageBackfillDue:
+		return 16 + rowsPerRecount*usageBackfillBatch
 	case capsMoved, classMoved, periodOver:
 		return 1000
 	}

@@ -226,6 +226,9 @@ func (o stripeObject) quantity() int64 {
 // wholeMoney are currencies without a smaller unit; https://docs.stripe.com/currencies lists them.
 const wholeMoney = " bif clp djf gnf jpy kmf krw mga pyg rwf ugx vnd vuv xaf xof xpf "
 
+// threeDecimalMoney are the currencies whose smallest unit is a thousandth.
+const threeDecimalMoney = " bhd jod kwd omr tnd "
+
 // money writes an amount in a currency's smallest unit.
 func money(amount int64, currency string) string {
 	if currency == "" {
@@ -233,6 +236,9 @@ func money(amount int64, currency string) string {
 	}
 	if strings.Contains(wholeMoney, " "+currency+" ") {
 		return fmt.Sprintf("%d %s", amount, strings.ToUpper(currency))
+	}
+	if strings.Contains(threeDecimalMoney, " "+currency+" ") {
+		return fmt.Sprintf("%d.%03d %s", amount/1000, amount%1000, strings.ToUpper(currency))
 	}
 	return fmt.Sprintf("%d.%02d %s", amount/100, amount%100, strings.ToUpper(currency))
 }
