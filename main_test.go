@@ -76,6 +76,7 @@ var subpackages = map[string][]string{
 	"handlers": {
 		httpAPI, httpLimit, httpAuth, httpPresign, httpResource,
 		"handlers/internal/app", "handlers/internal/worker", "handlers/internal/admin", "handlers/internal/dashboard",
+		"handlers/internal/usage",
 		"queue", "node", "fsm", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects",
 		"internal/oidc", "internal/payment", "internal/query", "internal/webhook", "internal/wake",
 	},
@@ -102,6 +103,8 @@ var subpackages = map[string][]string{
 	httpAuth:    {httpAPI, httpLimit, "node", "fsm", "client"},
 	httpLimit:   {httpAPI, "node", "fsm", "internal/wake"},
 	httpAPI:     {"node", "fsm", "client", "internal/objects", "internal/wake"},
+
+	"handlers/internal/usage": {httpAPI, "fsm", "client"},
 
 	"handlers/internal/dashboard": {},
 	"handlers/internal/reference": {},

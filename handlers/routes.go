@@ -8,6 +8,7 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers/internal/api"
+	"github.com/akfldk1028/stoker/handlers/internal/usage"
 	"github.com/akfldk1028/stoker/handlers/internal/dashboard"
 	"github.com/akfldk1028/stoker/handlers/internal/limit"
 	"github.com/akfldk1028/stoker/internal/objects/s3"
@@ -17,7 +18,7 @@ import (
 
 // routes returns the whole API except for the object store and the dashboard's files.
 func (s *Server) routes() []api.Route {
-	return slices.Concat(s.app.Routes(), s.worker.Routes(), s.auth.Routes(), s.admin.Routes(), s.nodeRoutes())
+	return slices.Concat(s.app.Routes(), s.worker.Routes(), s.auth.Routes(), s.admin.Routes(), usage.Routes(s.node.Now), s.nodeRoutes())
 }
 
 // router is the table, the objects and the two ways to miss.

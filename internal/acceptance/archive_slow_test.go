@@ -50,6 +50,7 @@ func (c *cluster) ages(t *testing.T) {
 	for range gifts {
 		c.told(t, "", "user", "grant", u.id, "1", "--reason", "a gift")
 	}
+	usage := c.usageBeforeArchiving(t, u, gifts)
 	booked := c.told(t, "", "user", "ledger", u.id, "--limit", "0")
 	sql := func(node int, text string) string {
 		t.Helper()
@@ -117,11 +118,12 @@ func (c *cluster) ages(t *testing.T) {
 	if said := c.told(t, "", "backup", "verify", whole); !strings.Contains(said, "is valid") {
 		t.Error(said)
 	}
-	c.survives(t, u, mine, whole)
+	c.expectUsage(t, "after archiving and a repeated import", usage)
+	c.survives(t, u, mine, whole, usage)
 }
 
 // survives kills what there is, reads again, and reads from a restored cluster.
-func (c *cluster) survives(t *testing.T, u *user, mine, file string) {
+func (c *cluster) survives(t *testing.T, u *user, mine, file string, usage client.UsageTotals) {
 	lead := c.leader(t)
 	c.Nodes[lead].Kill()
 	if err := c.Nodes[lead].Restart(t.Context()); err != nil {
@@ -130,12 +132,14 @@ func (c *cluster) survives(t *testing.T, u *user, mine, file string) {
 	if is := u.job(t, lead, mine); is.Status != client.Canceled {
 		t.Errorf("after a kill the job is %+v", is)
 	}
+	c.expectUsage(t, "after the leader was killed", usage)
 	key := c.kept(t)
 	c.Kill()
 	anew, _ := c.restored(t, file, key)
 	t.Cleanup(anew.Kill)
 	anew.explain(t)
 	anew.begin(t)
+	anew.expectUsage(t, "after a restore", usage)
 	for node := range anew.Nodes {
 		if is := anew.as(u).job(t, node, mine); is.Status != client.Canceled {
 			t.Errorf("restored, node %d reads %+v", node, is)

@@ -59,6 +59,7 @@ type commands struct {
 
 	Job    jobCommand    `cmd:"" group:"Jobs and users" help:"List, inspect, cancel and retry jobs."`
 	User   userCommand   `cmd:"" help:"Manage users, their credits and their plans."`
+	Usage  usageCommand  `cmd:"" help:"Show sign-ups, active users, credits, revenue and GPU time."`
 	Tail   tailCommand   `cmd:"" help:"Stream state changes and requests."`
 	Queue  queueCommand  `cmd:"" help:"Inspect, pause and purge the queue, and manage dead letters."`
 	Worker workerCommand `cmd:"" help:"Run the sample worker, or manage workers."`

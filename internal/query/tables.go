@@ -23,6 +23,7 @@ var Tables = []*Table{
 	allowanceUses.table(), pushDevices.table(),
 	archivedJobs.table(), archivedItems.table(), archivedSteps.table(), archivedBilling.table(), segments.table(),
 	payments.table(), subscriptions.table(),
+	usageDays.table(), usagePresets.table(), usageRevenue.table(),
 }
 
 func init() { Tables = append(Tables, schema.table()) } // it tells of the others
