@@ -6,6 +6,7 @@ import { Overview } from '/admin/overview.js';
 import { Payments } from '/admin/payments.js';
 import { Queue } from '/admin/queue.js';
 import { Tail } from '/admin/tail.js';
+import { Usage } from '/admin/usage.js';
 import { User, Users } from '/admin/users.js';
 import { Webhooks } from '/admin/webhooks.js';
 import { Workers } from '/admin/workers.js';
@@ -27,6 +28,7 @@ export const groups = {
     { name: 'workers', key: 'w', View: Workers },
   ],
   business: [
+    { name: 'usage', key: 'r', View: Usage },
     { name: 'users', key: 'u', View: Users, Detail: User },
     { name: 'payments', key: 'p', View: Payments },
   ],

@@ -1,0 +1,92 @@
+//go:build browser
+
+package acceptance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+)
+
+// TestBrowser_Usage reads the revenue of two periods and currencies, and downloads each table.
+func TestBrowser_Usage(t *testing.T) {
+	const markup, formula = `<img/src=x/onerror=alert(1)>`, `=HYPERLINK("x"),1`
+	c := newCluster(t, 1, binary)
+	c.begin(t)
+	b := newBrowser(t, "http://"+c.Nodes[0].HTTP)
+	b.do("log in", chromedp.Navigate(b.base+"/admin/#/usage"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")),
+		chromedp.SendKeys(chromedp.CSS("input[name=token]"), c.operator.AdminToken+"\r"))
+	b.sees("No payments in this period.")
+	b.sees("No jobs in this period.")
+
+	u := c.user(t)
+	c.offerProducts(t, "pack", markup, formula)
+	for _, purchase := range []storePurchase{
+		{"t1", "pack", "EUR", 4.99, 0}, {"t2", markup, "EUR", 10.01, 2}, {"t3", "pack", "EUR", 10, 10}, {"t4", formula, "JPY", 1500, 1},
+	} {
+		c.reportPurchase(t, u, purchase)
+	}
+	c.finished(t, 0, c.lease(t, 0, 2, u.queued(t, 0, 2)), "w1")
+
+	b.visits("usage")
+	b.seesFigure("Net revenue", "€25.00")
+	b.seesFigure("Active users", "1")
+	b.seesFigure("Credits sold", "400")
+	b.presses("7 days", false)
+	b.seesFigure("Net revenue", "€15.00")
+	b.sees("50% from €10.00")
+	b.sees(markup)
+	b.do("no image", chromedp.Poll[chromedp.Void](`!document.querySelector('main img') && document.querySelectorAll('.chart canvas').length === 6`))
+	b.isAccessible("usage")
+	b.picture("usage")
+
+	for i, by := range []string{"day", "product", "preset"} {
+		got := b.downloadsUsage(i)
+		if want := c.told(t, "", "usage", "--days", "7", "--csv", "--by", by); strings.TrimSpace(got) != strings.TrimSpace(want) {
+			t.Errorf("the CSV by %s is\n%s\nbut stoker usage prints\n%s", by, got, want)
+		}
+		if by == "product" && !strings.Contains(got, `"'=HYPERLINK(""x""),1",JPY,false,1,1500,0,0,1500`) {
+			t.Errorf("the formula is not escaped:\n%s", got)
+		}
+	}
+
+	b.do("a dark phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
+		dark := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
+		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: dark})
+		return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 844, chromedp.EmulateMobile)))
+	}))
+	b.visits("usage?days=365&currency=JPY")
+	b.seesFigure("Net revenue", "¥1,500")
+	b.isAccessible("usage on a phone")
+	b.picture("usage-phone")
+}
+
+// seesFigure waits until a card has a value.
+func (b *browser) seesFigure(name, value string) {
+	b.t.Helper()
+	b.do("see "+name+" "+value, chromedp.Poll[chromedp.Void](fmt.Sprintf(
+		`[...document.querySelectorAll('.card')].some(c => c.querySelector('dt').innerText === %q && c.querySelector('strong').innerText === %q)`,
+		name, value)))
+}
+
+// downloadsUsage presses the nth download button, and returns the file with Unix line endings.
+func (b *browser) downloadsUsage(n int) string {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	defer cancel()
+	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](fmt.Sprintf(`new Promise((resolve) => {
+		URL.createObjectURL = (blob) => { resolve(blob.text()); return 'blob:test'; };
+		HTMLAnchorElement.prototype.click = () => {};
+		document.querySelectorAll('.usage-heading > button')[%d].click();
+	})`, n), chromedp.EvalAwaitPromise))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return strings.ReplaceAll(text, "\r\n", "\n")
+}
