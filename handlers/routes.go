@@ -8,9 +8,9 @@ import (
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers/internal/api"
-	"github.com/akfldk1028/stoker/handlers/internal/usage"
 	"github.com/akfldk1028/stoker/handlers/internal/dashboard"
 	"github.com/akfldk1028/stoker/handlers/internal/limit"
+	"github.com/akfldk1028/stoker/handlers/internal/usage"
 	"github.com/akfldk1028/stoker/internal/objects/s3"
 )
 
