@@ -40,6 +40,8 @@ func (w *usageWorkload) step() {
 	case n < 14:
 		attempt(w, fsm.GrantCredits{User: w.anyOf("u", w.users), Amount: int64(w.random.IntN(40) - 10)})
 	case n < 15:
+		// Jobs before and after a merge on one day are one active user, but have two user IDs.
+		w.now += int64(24 * time.Hour)
 		attempt(w, fsm.MergeUsers{User: w.anyOf("u", w.users), Into: w.anyOf("u", w.users)})
 	case n < 45:
 		w.submit()
