@@ -128,3 +128,48 @@ func TestParsePrice(t *testing.T) {
 		}
 	}
 }
+
+func TestUsage_movesWithItsUserToAnotherCell(t *testing.T) {
+	east, west := newWorld(t), newWorld(t)
+	begin := genesis(subscriptionSettings(DefaultSettings()))
+	must(east, begin)
+	begin.ClusterID = "west"
+	must(west, begin)
+	must(east, SignIn{NewID: "u1", DeviceHash: "phone"})
+	paid := BookPayment{Provider: "stripe", ID: "in1", Paid: true, User: "u1", Product: "pro", Money: "10.00 USD", Until: summer + 30*day}
+	must(east, paid)
+	must(west, paid) // every cell receives the provider's events
+	expect := func(w *world, when, want string) {
+		t.Helper()
+		v := w.m.View()
+		defer v.Close()
+		if got, _ := showUsage(v, words{}); got != want {
+			t.Errorf("%s, cell %s has\n%s\nwant\n%s", when, v.ClusterID(), got, want)
+		}
+	}
+
+	east.clock, west.clock = day, day
+	move := must(east, LeaveUser{User: "u1", To: "west"})
+	v := east.m.View()
+	defer v.Close()
+	var arrived CellMove
+	for at, last := (Waypoint{}), false; !last; {
+		var part ArriveUser
+		var err error
+		if part, at, last, err = v.Departing("u1", at, nil); err != nil {
+			t.Fatal(err)
+		}
+		arrived = must(west, part)
+	}
+	expect(west, "before the move is decided", "active=0")
+	must(east, LeftUser{User: "u1", Epoch: move.Epoch, Index: move.Index, Entries: arrived.Entries, Credits: arrived.Credits, Billing: true})
+	must(west, SettleUser{User: "u1", From: v.ClusterID(), Epoch: move.Epoch, Index: move.Index, Entries: arrived.Entries, Credits: arrived.Credits})
+	must(east, paid)
+	must(west, paid)
+	expect(east, "after the move", `active=0
+day 0: signups=1 granted=10 sold=300 spent=0 refunded=0
+subscribers by day: 0:1`)
+	expect(west, "after the move", `active=0
+day 0: pro USD test=false payments=1 gross=10000 refunded=0 disputed=0
+subscribers by day: 1:1`)
+}
