@@ -345,10 +345,13 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	}
 
 	// A price that is changed in the form, after a look at the difference.
+	b.do("the preset", chromedp.Click(chromedp.CSS(`.config-side a[href$=presets]`)), chromedp.Click(chromedp.CSS(`[data-key="presets.seller"] .config-toggle`)))
 	price := `input[name="presets.seller.price"]`
 	b.do("another price", chromedp.WaitVisible(chromedp.CSS(price)), emptied(price), chromedp.SendKeys(chromedp.CSS(price), "3\r"))
 	b.sees("+ presets.seller.price = 3")
 	b.confirms("Deploy")
+	b.sees("Deployed version 4.")
+	b.visits("config")
 	b.sees("presets.seller.price: 1 → 3")
 
 	b.seesWebhooks(c, u)

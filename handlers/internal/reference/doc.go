@@ -1,5 +1,5 @@
-// Package reference generates the reference pages for the configuration keys and the error codes.
-// It consists of tests only:
+// Package reference generates the reference pages for the configuration keys and the error codes,
+// and the schema of the dashboard's Configuration page. It consists of tests only:
 //
 //	go test ./handlers/internal/reference            # fails if a page is out of date
 //	go test ./handlers/internal/reference -update    # rewrites the pages
@@ -8,6 +8,8 @@
 //
 //   - Keys, types, defaults, error codes and HTTP statuses come from the program.
 //   - A key or code without a description fails the test, and so does a description without one.
+//   - Every key of stoker.app.toml has a label and help in English and Korean. The reference page
+//     and the dashboard share the English text.
 //
 // # Why not …
 //

@@ -45,9 +45,14 @@ func (p *page) row(cells ...string) {
 // compare checks the page against its file in docs/reference, or rewrites the file with -update.
 func (p *page) compare(t *testing.T, name string) {
 	t.Helper()
-	file := filepath.Join("..", "..", "..", "docs", "reference", name)
+	compareFile(t, filepath.Join("..", "..", "..", "docs", "reference", name), p.String())
+}
+
+// compareFile checks that a generated file has the content, or rewrites the file with -update.
+func compareFile(t *testing.T, file, content string) {
+	t.Helper()
 	if *update && !t.Failed() {
-		if err := os.WriteFile(file, []byte(p.String()), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -55,8 +60,8 @@ func (p *page) compare(t *testing.T, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(saved) != p.String() {
-		t.Errorf("docs/reference/%s is out of date: run go generate ./handlers/...", name)
+	if string(saved) != content {
+		t.Errorf("%s is out of date: run go generate ./handlers/...", file)
 	}
 }
 

@@ -70,13 +70,14 @@ export async function call(method, path, body, key, reviver) {
 
 export const get = (path) => call('GET', path);
 
+// exactIntegers is a reviver for JSON.parse that keeps all digits of integers beyond 2⁵³.
+export const exactIntegers = (_, value, context) =>
+  Number.isInteger(value) && !Number.isSafeInteger(value) && context
+    ? JSON.rawJSON(context.source)
+    : value;
+
 // getExact is get for data with 64-bit integers, such as seeds. JSON.stringify prints all their digits.
-export const getExact = (path) =>
-  call('GET', path, undefined, undefined, (_, value, context) =>
-    Number.isInteger(value) && !Number.isSafeInteger(value) && context
-      ? JSON.rawJSON(context.source)
-      : value,
-  );
+export const getExact = (path) => call('GET', path, undefined, undefined, exactIntegers);
 
 // change sends a command once: the key is the same when it is tried again after a lost answer.
 export async function change(method, path, body) {
