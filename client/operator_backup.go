@@ -27,6 +27,10 @@ type BackupStatus struct {
 	SnapshotAt *time.Time `json:"snapshot_at"`
 	Error      string     `json:"error"`     // Why the backup fails. Empty if it does not.
 	FailingS   float64    `json:"failing_s"` // Seconds for which it has failed.
+	// The latest period in which every moment can be restored, according to the leader's records.
+	// Both are absent while the backup waits for a snapshot.
+	RestorableFrom  *time.Time `json:"restorable_from,omitempty"`
+	RestorableUntil *time.Time `json:"restorable_until,omitempty"`
 	// The nodes that do not see the leader's files, if the repository is a directory.
 	NotSharedWith []string `json:"not_shared_with,omitempty"`
 }

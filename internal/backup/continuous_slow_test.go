@@ -132,6 +132,49 @@ func (s *shipping) restores(index uint64, hash string) {
 	}
 }
 
+// reportsLatestRange waits until the status has the last range of a full listing, and returns it.
+func (s *shipping) reportsLatestRange() (latest repo.Range) {
+	s.t.Helper()
+	repository, err := OpenRepository(s.t.Context(), storage.Location{URL: s.dir}, [][]byte{sealKey})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.await("the status has the latest restorable range", func() bool {
+		b := s.shipper.Report(s.t.Context()).Backup
+		summary, err := repository.Timeline(b.Timeline).Summarize(s.t.Context())
+		if err != nil || len(summary.Ranges) == 0 || b.RestorableFrom == nil {
+			return false
+		}
+		latest = summary.Ranges[len(summary.Ranges)-1]
+		return b.RestorableFrom.Equal(latest.From.Time) && !b.RestorableUntil.Before(latest.To.Time)
+	})
+	return latest
+}
+
+func TestSlowContinuous_RestorableRangeFollowsOutagesAndPruning(t *testing.T) {
+	s := startShipping(t)
+	s.write("u1")
+	first := s.reportsLatestRange()
+
+	s.down.Store(true)
+	apply(s.house, fsm.SignIn{NewID: "u2"})
+	s.await("the status has the error", func() bool { return s.shipper.Report(t.Context()).Backup.Error != "" })
+	if until := s.shipper.Report(t.Context()).Backup.RestorableUntil; !until.Equal(s.reportsLatestRange().To.Time) {
+		t.Errorf("during an outage the range ends at %v, not at the last stored entry", until)
+	}
+	s.down.Store(false)
+	s.settle()
+
+	s.ahead.Store(int64(testKeep * 3 / 4))
+	s.await("a second snapshot", func() bool { return len(s.files("snapshots/*")) >= 2 })
+	s.await("the first snapshot is pruned", func() bool {
+		s.ahead.Add(int64(time.Hour))
+		from := s.shipper.Report(t.Context()).Backup.RestorableFrom
+		return from != nil && from.After(first.From.Time)
+	})
+	s.reportsLatestRange()
+}
+
 func TestSlowContinuous_NamesDamage(t *testing.T) {
 	s := startShipping(t)
 	intact, hash := s.write("u1")
@@ -184,6 +227,7 @@ func TestSlowContinuous_ResumesAfterCompaction(t *testing.T) {
 	s.settle()
 	s.restores(s.write("u2"))
 	s.restores(before, hashBefore)
+	s.reportsLatestRange()
 	if _, err := Rebuild(t.Context(), s.selection(before+5, sealKey)); err == nil || !strings.Contains(err.Error(), "compacted") {
 		t.Errorf("a moment in the gap: %v", err)
 	}

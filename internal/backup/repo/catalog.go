@@ -79,6 +79,26 @@ func (t *Timeline) Summarize(ctx context.Context) (Summary, error) {
 	return s, nil
 }
 
+// RangeStart returns the oldest snapshot that follows every recorded gap and has at least the given
+// index, or zero if there is none. Unlike Summarize, it does not list the log segments, so it is
+// cheap but does not notice if some were deleted.
+func (t *Timeline) RangeStart(ctx context.Context, minIndex uint64) (Moment, error) {
+	gaps, err := t.listNumbered(ctx, gapsDir, 2)
+	if err != nil {
+		return Moment{}, err
+	}
+	for _, gap := range gaps {
+		minIndex = max(minIndex, gap[0])
+	}
+	snapshots, err := t.Snapshots(ctx)
+	for _, snapshot := range snapshots {
+		if snapshot.Index >= minIndex {
+			return snapshot, nil
+		}
+	}
+	return Moment{}, err
+}
+
 // lifetime is the period in which a timeline's cluster is known to have run.
 type lifetime struct {
 	timeline    *Timeline

@@ -68,7 +68,7 @@ func (s *session) shipSegment(ctx context.Context, applied uint64, hash []byte) 
 		return err
 	}
 	s.update(func(p *progress) {
-		p.shipped = segment.End.Index
+		p.shipped, p.shippedUntil = segment.End.Index, segment.End.Time
 		p.segments++
 		p.logBytes += segment.Bytes
 	})

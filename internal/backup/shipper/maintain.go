@@ -74,6 +74,7 @@ func (s *session) prune(ctx context.Context) {
 			return nil // the old data is all there is
 		}
 		own, err = s.timeline.Prune(ctx, s.Now(), s.to.keep, own)
+		s.update(func(p *progress) { p.prunedTo = own })
 		if err != nil || !s.images.wasComplete.Load() || s.isRestoring() {
 			return err
 		}

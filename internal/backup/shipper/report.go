@@ -102,6 +102,7 @@ func (s *session) status() *client.BackupStatus {
 	if p.snapshot.Index != 0 {
 		status.SnapshotAt = &p.snapshot.Time
 	}
+	status.RestorableFrom, status.RestorableUntil = p.restorableRange(applied, s.Now())
 	for _, f := range s.failures {
 		if f.err != nil {
 			status.Error, status.FailingS = f.err.Error(), time.Since(f.since).Seconds()

@@ -23,10 +23,11 @@ const (
 	taskImageScan
 	taskHead
 	taskPrune
+	taskRange
 	taskCount
 )
 
-var taskNames = [taskCount]string{"log", "snapshot", "images", "image scan", "head", "prune"}
+var taskNames = [taskCount]string{"log", "snapshot", "images", "image scan", "head", "prune", "restorable range"}
 
 // session ships to one destination during one leadership.
 type session struct {
@@ -45,8 +46,12 @@ type session struct {
 
 // progress is what the repository is known to contain.
 type progress struct {
-	shipped   uint64    // the log is stored or skipped up to this index
-	currentAt time.Time // when the repository last had every applied entry
+	shipped      uint64    // the log is stored or skipped up to this index
+	currentAt    time.Time // when the repository last had every applied entry
+	shippedUntil time.Time // the time of the last stored entry
+
+	prunedTo   uint64      // the oldest snapshot that pruning has kept
+	rangeStart repo.Moment // see [session.trackRestorableRange]
 
 	snapshot      repo.Moment // the newest one; zero if there is none
 	snapshotBytes int64
@@ -100,6 +105,7 @@ func (s *session) run(ctx context.Context) {
 	start(s.maintain)
 	start(s.prune)
 	start(s.checkShared)
+	start(s.trackRestorableRange)
 	for range imageUploaders {
 		start(s.uploadImages)
 	}
@@ -130,6 +136,7 @@ func (s *session) open(ctx context.Context) (err error) {
 	s.update(func(p *progress) {
 		p.snapshot, p.snapshotBytes = newest.Moment, newest.State.Stored
 		p.shipped, p.segments, p.logBytes = tail.End.Index, tail.Segments, tail.Bytes
+		p.shippedUntil = tail.End.Time
 		if newest.Index == 0 {
 			p.shipped, p.needSnapshotAt = applied, applied
 		}

@@ -37,23 +37,27 @@ export function remember(status) {
     .map((m) => `${location.protocol}//${m.http}/admin/`);
 }
 
-export async function call(method, path, body, key, reviver) {
+async function send(method, path, body, key, signal) {
   const headers = {};
   if (method !== 'GET') {
     headers['X-Stoker-CSRF'] = csrf;
     if (key) headers['Idempotency-Key'] = key;
     if (body !== undefined) headers['Content-Type'] = 'application/json';
   }
-  let response;
   try {
-    response = await fetch(path, {
+    return await fetch(path, {
       method,
       headers,
+      signal,
       body: body === undefined ? undefined : JSON.stringify(body),
     });
   } catch {
     throw new Unreachable();
   }
+}
+
+// unwrap returns the data in a response's envelope, or throws its error.
+async function unwrap(response, path, reviver) {
   const text = await response.text();
   let answer = null;
   try {
@@ -66,6 +70,22 @@ export async function call(method, path, body, key, reviver) {
     throw new Refused(response.status, answer?.error);
   }
   return answer.data;
+}
+
+export const call = async (method, path, body, key, reviver) =>
+  unwrap(await send(method, path, body, key), path, reviver);
+
+/**
+ * stream is call for a route whose successful response has no envelope.
+ * @param {string} method
+ * @param {string} path
+ * @param {object} [body]
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Response>}
+ */
+export async function stream(method, path, body, signal) {
+  const response = await send(method, path, body, undefined, signal);
+  return response.ok ? response : unwrap(response, path);
 }
 
 export const get = (path) => call('GET', path);

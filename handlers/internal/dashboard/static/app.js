@@ -118,7 +118,10 @@ function App() {
     document
       .querySelector('nav [aria-current=page]')
       ?.scrollIntoView({ block: 'nearest', inline: 'center' });
-    document.querySelector(seeks.current ? 'main input[type=search]' : 'main')?.focus();
+    document
+      .querySelector(seeks.current ? 'main input[type=search]' : 'main')
+      ?.focus({ preventScroll: true });
+    scrollTo(0, 0);
     seeks.current = false;
   }, [at.page, at.id, !who]);
   const status = usePoll(

@@ -1,6 +1,7 @@
 import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { t } from '/admin/words.js';
+import { actionLabel, searchTerm } from '/admin/words/audit.js';
 import {
   Failure,
   Long,
@@ -42,7 +43,9 @@ export function Audit() {
   const [f, set] = useFilter();
   const list = usePages(
     async (cursor) => {
-      const p = await get('/admin/audit' + query({ search: f.search?.trim(), cursor, limit: 50 }));
+      const p = await get(
+        '/admin/audit' + query({ search: searchTerm(f.search?.trim() ?? ''), cursor, limit: 50 }),
+      );
       return { rows: p.rows, next: p.next_cursor };
     },
     [f.search],
@@ -65,7 +68,9 @@ export function Audit() {
             <button class="link" onClick=${() => set({ search: r.who })}>${r.who}</button>
           `,
           html`
-            <button class="link" onClick=${() => set({ search: r.action })}>${r.action}</button>
+            <button class="link" onClick=${() => set({ search: actionLabel(r.action) })}>
+              ${actionLabel(r.action)}
+            </button>
           `,
           subject(r.action, r.subject),
           html`

@@ -2,47 +2,11 @@
 import { html, useState } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { Chart } from '/admin/chart.js';
-import { problemWords, t } from '/admin/words.js';
+import { backupLag } from '/admin/backups.js';
+import { Problems } from '/admin/problems.js';
+import { daysLeft } from '/admin/storage.js';
+import { t } from '/admin/words.js';
 import { Badge, Card, Failure, Table, bytes, span, usePoll } from '/admin/parts.js';
-
-// marked shows what stands between backquotes as something to type.
-const marked = (text) =>
-  text.split('`').map((part, i) =>
-    i % 2
-      ? html`
-          <code>${part}</code>
-        `
-      : part,
-  );
-
-function Problems({ all }) {
-  if (all.length === 0)
-    return html`
-      <p class="well" role="status">${t('well')}</p>
-    `;
-  return html`
-    <ul class="problems" aria-label=${t('problems')}>
-      ${all.map((p) => {
-        const said = problemWords(p);
-        return html`
-          <li key=${p.code + said.text} class=${p.level}>
-            <strong>${t('level.' + p.level)}</strong>
-            ${' '}${marked(said.text)}${' '}
-            <small>
-              ${marked(said.remedy)}${
-                p.page !== 'overview' &&
-                html`
-                  ${' '}
-                  <a href=${'#/' + p.page}>${t(p.page)}</a>
-                `
-              }
-            </small>
-          </li>
-        `;
-      })}
-    </ul>
-  `;
-}
 
 const unheard = 100; // entries: a member that keeps up says how far it is only now and then
 
@@ -114,7 +78,7 @@ export function Overview({ status: { value: s, error } }) {
     ${
       !error &&
       html`
-        <${Problems} all=${s.problems} />
+        <${Problems} all=${s.problems} page="overview" />
       `
     }
     <dl class="cards">
@@ -127,20 +91,22 @@ export function Overview({ status: { value: s, error } }) {
       <//>
       <${Card} name=${t('leases')} page="workers">${s.queue.leases}<//>
       <${Card} name=${t('dead')} page="queue">${s.queue.dead}<//>
-      <${Card} name=${t('state')}>${bytes(s.state_bytes)}<//>
+      ${
+        s.store &&
+        html`
+          <${Card} name=${t('pictures')} page="storage">${bytes(s.store.stored_bytes)}<//>
+        `
+      }
+      ${
+        s.store?.days_left != null &&
+        html`
+          <${Card} name=${t('storage.days.overview')} page="storage">${daysLeft(s.store)}<//>
+        `
+      }
       ${
         s.backup &&
         html`
-          <${Card} name=${t('backup.lag')}>
-            ${span(s.backup.lag_s)}${' '}
-            <small>
-              ${
-                s.backup.error
-                  ? t('backup.failing')
-                  : `${s.backup.pending_images} ${t('backup.pending')}`
-              }
-            </small>
-          <//>
+          <${Card} name=${t('backup.lag')} page="storage">${backupLag(s.backup)}<//>
         `
       }
     </dl>

@@ -5,6 +5,8 @@ import { Job, Jobs } from '/admin/jobs.js';
 import { Overview } from '/admin/overview.js';
 import { Payments } from '/admin/payments.js';
 import { Queue } from '/admin/queue.js';
+import { SQL } from '/admin/sql.js';
+import { Storage } from '/admin/storage.js';
 import { Tail } from '/admin/tail.js';
 import { Usage } from '/admin/usage.js';
 import { User, Users } from '/admin/users.js';
@@ -34,9 +36,11 @@ export const groups = {
   ],
   system: [
     { name: 'config', key: 'c', View: Config },
+    { name: 'storage', key: 'b', View: Storage },
     { name: 'webhooks', key: 'h', View: Webhooks },
     { name: 'audit', key: 'a', View: Audit },
     { name: 'tail', key: 'l', View: Tail },
+    { name: 'sql', key: 's', View: SQL },
   ],
 };
 

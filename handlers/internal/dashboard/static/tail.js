@@ -2,6 +2,7 @@ import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
 import { t } from '/admin/words.js';
 import { Badge, Choice, link, query, same, useFilter, worker } from '/admin/parts.js';
 import { subject } from '/admin/audit.js';
+import { actionLabel } from '/admin/words/audit.js';
 
 const most = 300; // lines that are kept on the page
 const clock = (at) =>
@@ -55,7 +56,7 @@ export function Tail() {
       l.worker && worker(l.worker),
       l.node,
       l.amount && `${l.amount > 0 ? '+' : ''}${l.amount} → ${l.balance}`,
-      l.action,
+      l.action && actionLabel(l.action),
       l.subject && subject(l.action, l.subject),
       l.code &&
         html`

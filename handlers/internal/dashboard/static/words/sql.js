@@ -1,0 +1,53 @@
+import { addWords } from '/admin/words.js';
+
+addWords(
+  {
+    sql: 'SQL',
+    'sql.help':
+      'One read-only SQLite statement. It is recorded in the audit log. Times are in UTC.',
+    'sql.run': 'Run',
+    'sql.running': 'Running …',
+    'sql.result': 'Result',
+    'sql.rows': 'Rows',
+    'sql.read': 'Rows read',
+    'sql.csv': 'Download CSV',
+    'sql.empty': 'The query returned no rows.',
+    'sql.truncated': 'The result was truncated. For more rows, run `stoker sql --csv --limit N`.',
+    'sql.toolarge':
+      'The result is too large for the browser. Select fewer rows or columns, or use stoker sql.',
+    'sql.interrupted': 'The response was interrupted. Run the query again.',
+    'sql.previous': 'Previous',
+    'sql.next': 'Next',
+    'sql.tables': 'Tables and columns',
+    'sql.select': 'Show 100 rows',
+    'sql.examples': 'Examples',
+    'sql.example.status': 'Jobs by status',
+    'sql.example.failed': 'Jobs that failed in the last day',
+    'sql.example.spenders': 'Top spenders of the last week',
+    'sql.example.queue': 'Queue depth by preset',
+  },
+  {
+    sql: 'SQL',
+    'sql.help': '읽기 전용 SQLite 문 하나를 입력하세요. 감사 로그에 기록되며, 시각은 UTC입니다.',
+    'sql.run': '실행',
+    'sql.running': '실행 중 …',
+    'sql.result': '결과',
+    'sql.rows': '행',
+    'sql.read': '읽은 행',
+    'sql.csv': 'CSV 다운로드',
+    'sql.empty': '조건에 맞는 행이 없습니다.',
+    'sql.truncated': '결과가 잘렸습니다. 더 많은 행은 `stoker sql --csv --limit N`으로 조회하세요.',
+    'sql.toolarge':
+      '결과가 브라우저에서 열기에 너무 큽니다. 행이나 열을 줄이거나 stoker sql을 사용하세요.',
+    'sql.interrupted': '응답이 중단되었습니다. 쿼리를 다시 실행하세요.',
+    'sql.previous': '이전',
+    'sql.next': '다음',
+    'sql.tables': '테이블과 열',
+    'sql.select': '100개 행 보기',
+    'sql.examples': '예제',
+    'sql.example.status': '상태별 작업 수',
+    'sql.example.failed': '최근 하루 동안 실패한 작업',
+    'sql.example.spenders': '최근 일주일 사용량 상위 사용자',
+    'sql.example.queue': '프리셋별 대기 항목',
+  },
+);

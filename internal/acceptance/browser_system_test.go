@@ -1,0 +1,117 @@
+//go:build browser
+
+package acceptance
+
+import (
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// TestBrowser_SystemPages covers the storage page, the SQL console and the audit log on a follower.
+func TestBrowser_SystemPages(t *testing.T) {
+	c := newCluster(t, 3, binary)
+	c.begin(t)
+	b := newBrowser(t, "http://"+c.Nodes[(c.leader(t)+1)%3].HTTP)
+	token := chromedp.CSS("input[name=token]")
+	b.do("log in", chromedp.Navigate(b.base+"/"), chromedp.WaitVisible(token), chromedp.SendKeys(token, c.operator.AdminToken+"\r"))
+	b.sees("Commit latency")
+	u := c.user(t)
+	u.drawn(t, "interior", 2)
+
+	b.checkStoragePage(c)
+	b.checkSQLConsole(u)
+	b.checkAuditLabels(c)
+}
+
+func (b *browser) awaitScript(what, condition string) {
+	b.t.Helper()
+	b.do(what, chromedp.Poll[chromedp.Void](condition, chromedp.WithPollingTimeout(patience)))
+}
+
+// isAccessibleOnBothScreens checks the page as it is now on a phone and on a desktop.
+func (b *browser) isAccessibleOnBothScreens(name string) {
+	b.t.Helper()
+	for _, width := range []int64{390, 1440} {
+		b.do("resize", chromedp.EmulateViewport(width, 1000))
+		b.isAccessible(name)
+		b.picture(fmt.Sprint(name, "-", width))
+	}
+}
+
+func (b *browser) checkStoragePage(c *cluster) {
+	b.do("follow the problem's link", chromedp.Click(chromedp.CSS(`.problems a[href="#/storage"]`)))
+	b.sees("There is no continuous backup.")
+	b.awaitScript("each node has both images",
+		`[...document.querySelectorAll('td[data-label=Files]')].map((cell) => cell.innerText).join() === '2,2,2'`)
+
+	repository := filepath.Join(b.t.TempDir(), "<b>backups")
+	c.told(b.t, "", "deploy", c.appFileWith(b.t, fmt.Sprintf("\n[backup]\nto = %q\n", repository)))
+	b.sees(repository)
+	b.sees("restores any moment in this range")
+	b.awaitScript("the range starts before it ends", `(() => {
+		const [from, until] = [...document.querySelectorAll('.card time')].map((time) => Date.parse(time.dateTime));
+		return from <= until && Date.now() - from < 600000;
+	})()`)
+	b.isAccessibleOnBothScreens("storage")
+}
+
+func (b *browser) runSQL(statement string) {
+	b.t.Helper()
+	b.do("enter "+statement, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
+		const field = document.querySelector('textarea');
+		field.value = %q;
+		field.dispatchEvent(new Event('input'));
+	}`, statement)))
+	b.presses("Run", false)
+}
+
+func (b *browser) checkSQLConsole(u *user) {
+	b.visits("sql")
+	b.do("open the schema", chromedp.Click(chromedp.CSS(".schema > summary")))
+	b.sees("billing_events")
+	b.presses("Top spenders of the last week", false)
+	b.sees(u.id)
+	b.isAccessibleOnBothScreens("sql")
+	for _, example := range []string{"Jobs by status", "Jobs that failed in the last day", "Queue depth by preset"} {
+		b.presses(example, false)
+		b.sees("Rows read")
+	}
+
+	b.runSQL("DELETE FROM users")
+	b.awaitScript("a write is rejected", `/read-only|only/.test(document.querySelector('.failure')?.innerText)`)
+	const numbers = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 20000) "
+	b.runSQL(numbers + "SELECT CASE WHEN i < 50 THEN i ELSE json('{' || i) END FROM n")
+	b.sees("malformed JSON") // an error after the first row must not look like a short result
+	b.runSQL(numbers + "SELECT i FROM n")
+	b.sees("The result was truncated.")
+	b.presses("Next", false)
+	b.sees("101–200")
+	b.runSQL(numbers + "SELECT printf('%.*c', 100000, 'x') FROM n")
+	b.sees("too large for the browser")
+
+	b.runSQL(`SELECT '<img src=x onerror=alert(1)>' AS "<b>", '=1+1' AS f, 'é,"' AS q, -9007199254740993 AS n, NULL AS z`)
+	b.sees("<img src=x onerror=alert(1)>")
+	b.sees("-9007199254740993")
+	b.do("capture the download", chromedp.Evaluate[chromedp.Void](`{
+		URL.createObjectURL = (file) => { file.text().then((text) => (window.saved = text)); return ''; };
+		HTMLAnchorElement.prototype.click = () => {};
+	}`))
+	b.presses("Download CSV", false)
+	csv := strings.Join([]string{`<b>,f,q,n,z`, `<img src=x onerror=alert(1)>,'=1+1,"é,""",-9007199254740993,`, ``}, "\r\n")
+	b.awaitScript("the CSV has text, not formulas", fmt.Sprintf("window.saved === %q", csv))
+}
+
+func (b *browser) checkAuditLabels(c *cluster) {
+	c.told(b.t, "value", "secret", "put", "example")
+	b.visits("audit")
+	b.sees("Set secret")
+	b.sees("Run SQL query")
+	b.visits("audit?search=" + url.QueryEscape("set sec"))
+	b.awaitScript("a label finds its action",
+		`[...document.querySelectorAll('td[data-label=Action]')].map((cell) => cell.innerText).join() === 'Set secret'`)
+}
