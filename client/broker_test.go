@@ -99,6 +99,7 @@ func (b *broker) lease(w http.ResponseWriter, r *http.Request) {
 		Items    []int
 		Reason   string
 		DelayS   int `json:"delay_s"`
+		Next     *Poll
 	}
 	json.NewDecoder(r.Body).Decode(&in)
 	switch parts[4] {
@@ -107,7 +108,13 @@ func (b *broker) lease(w http.ResponseWriter, r *http.Request) {
 		b.percents = append(b.percents, in.Progress...)
 		allow(w, http.StatusOK, Heartbeat{ExpiresAt: l.deadline, Cancel: b.cancels})
 	case "results":
-		allow(w, http.StatusOK, b.results(parts[3], l, in.Results))
+		receipt := b.results(parts[3], l, in.Results)
+		if in.Next != nil && !b.old {
+			if g := b.grant(*in.Next); g != nil {
+				receipt.Next = &Work{Grant: *g}
+			}
+		}
+		allow(w, http.StatusOK, receipt)
 	case "release":
 		slices.Sort(in.Items)
 		b.releases = append(b.releases, fmt.Sprintf("%s %v", in.Reason, in.Items))

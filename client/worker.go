@@ -45,6 +45,11 @@ type Worker struct {
 	// [BadInput], [OutOfMemory], [ModelMissing], [Timeout], [RetryAfter]; any other is [Retryable].
 	Handle func(ctx context.Context, item *Item) (Result, error)
 
+	// Pipeline leases and downloads the next items while Handle runs, and uploads an item's outputs after
+	// Handle has returned. The item's Upload methods then only copy their body, so they do not return
+	// network errors. An item is reported when its outputs are stored.
+	Pipeline bool
+
 	// Grace is how long items in work may take to finish once the worker drains, because Run's context ended or the cluster said
 	// so. Zero: they are given back at once.
 	Grace time.Duration
@@ -94,27 +99,32 @@ func (s *shift) take(ctx, life context.Context) error {
 			return nil
 		}
 		began := time.Now()
-		grant, err := s.poll(ctx, life, n)
+		grant, err := s.poll(ctx, life, n, true)
 		if err != nil {
-			return fmt.Errorf("worker %s: %w", s.worker.ID, err)
+			return err
 		}
 		used := 0
 		if grant != nil {
 			used = len(grant.Items)
-			s.start(life, grant)
+			s.start(ctx, life, grant)
 		}
 		for range n - used {
 			s.vacate()
 		}
-		switch {
-		case grant != nil || time.Since(began) >= time.Second:
+		if grant != nil || time.Since(began) >= time.Second {
 			early.Reset()
-		case s.standing.drained():
-			sleep(ctx, drainedPace)
-		default: // a node that is leaving answers what is parked
-			sleep(ctx, early.NextBackOff())
+		} else {
+			s.pauseAfterEmptyPoll(ctx, early.NextBackOff())
 		}
 	}
+}
+
+// pauseAfterEmptyPoll follows a poll that returned early, because this worker or the node is draining.
+func (s *shift) pauseAfterEmptyPoll(ctx context.Context, backoff time.Duration) {
+	if s.standing.drained() {
+		backoff = drainedPace
+	}
+	sleep(ctx, backoff)
 }
 
 // idleSlots waits for a slot and takes all that are idle; 0 means that ctx ended.
@@ -141,18 +151,21 @@ func (s *shift) idleSlots(ctx context.Context) (n int) {
 
 // poll parks one poll until it is answered, however many attempts and nodes that takes: all carry one poll_id, so a grant whose
 // answer was lost comes again instead of a second one. No grant and no error means there was no work.
-func (s *shift) poll(ctx, life context.Context, slots int) (*Grant, error) {
-	p := Poll{
-		WorkerID: s.worker.ID, Presets: s.worker.Presets, MaxItems: slots, FreeSlots: slots, PollID: rand.Text(),
-		Loaded: s.loaded(), Held: s.keeper.ids(), Reads: s.worker.Reads, MaxMegapixels: s.worker.MaxMegapixels,
-	}
+// A prefetch does not park, so new work goes to the idle workers, whose polls do.
+func (s *shift) poll(ctx, life context.Context, slots int, park bool) (*Grant, error) {
+	s.polling.Store(true)
+	defer s.polling.Store(false)
+	p := s.newPoll(slots)
 	pace := fullJitter()
 	sent := false
 	for {
 		err := s.open(ctx)
 		var answer Polled
 		if err == nil {
-			p.SessionID, p.WaitS, sent = s.sessionID(), s.wait(), true
+			p.SessionID, sent = s.sessionID(), true
+			if park {
+				p.WaitS = s.wait()
+			}
 			answer, err = s.queue.Poll(ctx, p)
 		}
 		var refused *Error
@@ -173,11 +186,18 @@ func (s *shift) poll(ctx, life context.Context, slots int) (*Grant, error) {
 			s.log.Warn("the session has expired", "err", err)
 			s.session.Store(&WorkerSession{}) // the boot stays the same: nothing of this life is taken back
 		case errors.As(err, &refused) && refused.Status < 500 && refused.Code != CodeRateLimited:
-			return nil, err
+			return nil, fmt.Errorf("worker %s: %w", s.worker.ID, err)
 		default:
 			s.log.Warn("the poll failed on every node", "err", err)
 		}
 		sleep(ctx, pace.NextBackOff())
+	}
+}
+
+func (s *shift) newPoll(slots int) Poll {
+	return Poll{
+		WorkerID: s.worker.ID, SessionID: s.sessionID(), Presets: s.worker.Presets, MaxItems: slots, FreeSlots: slots, PollID: rand.Text(),
+		Loaded: s.loaded(), Held: s.keeper.ids(), Reads: s.worker.Reads, MaxMegapixels: s.worker.MaxMegapixels,
 	}
 }
 
@@ -258,6 +278,8 @@ type shift struct {
 	keeper   *keeper
 	standing *standing
 	free     chan struct{} // a token per idle slot
+	pipeline *pipeline     // nil unless Worker.Pipeline is set; it replaces free
+	polling  atomic.Bool   // a poll is in flight
 	leases   sync.WaitGroup
 	handlers sync.WaitGroup
 
@@ -277,6 +299,10 @@ func newShift(w *Worker, q *Queue, spool *spool, log *slog.Logger) *shift {
 		WorkerID: w.ID, BootID: rand.Text(), Slots: cap(s.free), Presets: w.Presets, GPU: w.GPU, VRAMMB: w.VRAMMB, SDK: "stoker-go",
 		Reads: w.Reads, MaxMegapixels: w.MaxMegapixels,
 	}
+	if w.Pipeline {
+		s.pipeline = newPipeline(cap(s.free))
+	}
+	s.standing.draining = s.pipeline.drain
 	s.session.Store(&WorkerSession{})
 	s.keeper.session, s.keeper.obey = s.sessionID, s.standing.obey
 	for range cap(s.free) {
@@ -302,6 +328,8 @@ func (s *shift) run(ctx context.Context) error {
 	refused := s.work(taking, life)
 
 	s.log.Info("worker draining", "grace", s.worker.Grace)
+	leave() // also after an error, so that no report requests more work
+	s.pipeline.drain()
 	idle := make(chan struct{})
 	go func() { s.leases.Wait(); close(idle) }()
 	select {
@@ -327,6 +355,9 @@ func (s *shift) work(ctx, life context.Context) error {
 		return err
 	}
 	s.log.Info("worker started", "slots", cap(s.free), "presets", s.worker.Presets)
+	if s.pipeline != nil {
+		return s.takePipelined(ctx, life)
+	}
 	return s.take(ctx, life)
 }
 
@@ -371,12 +402,13 @@ func (s *shift) giveBack(ctx context.Context) {
 	all.Wait()
 }
 
-// start puts a grant to work: a goroutine per item and one that waits for the lease's end.
-func (s *shift) start(life context.Context, grant *Grant) {
+// start puts a grant to work, with a goroutine per item. taking ends when the worker wants no more work.
+func (s *shift) start(taking, life context.Context, grant *Grant) *lease {
 	l := newLease(s.queue, grant, s.spool, s.log)
-	l.log.Info("lease acquired", "items", len(grant.Items), "attempt", grant.Attempt)
-	items, contexts := l.begin(life, slices.Contains(s.loaded(), grant.Preset), func() { ring(s.keeper.moved) })
-	s.keeper.add(l) // before anything happens that it shall tell
+	if len(grant.Items) == 1 { // the slots of a batch are refilled together, by a poll
+		l.successor = &successor{shift: s, taking: taking, life: life}
+	}
+	items, contexts := s.hold(life, l)
 	for i, item := range items {
 		s.handlers.Go(func() {
 			began := time.Now()
@@ -384,9 +416,19 @@ func (s *shift) start(life context.Context, grant *Grant) {
 			// Reported before the slot is free: a worker that cannot deliver should not take more.
 			l.conclude(life, contexts[i], item, made, err, time.Since(began))
 			item.cancel(nil)
-			s.vacate()
+			if l.successor == nil || !l.successor.started {
+				s.vacate()
+			}
 		})
 	}
+	return l
+}
+
+// hold opens a lease's items, and keeps the lease until it is over.
+func (s *shift) hold(life context.Context, l *lease) ([]*Item, []context.Context) {
+	l.log.Info("lease acquired", "items", len(l.grant.Items), "attempt", l.grant.Attempt)
+	items, contexts := l.begin(life, slices.Contains(s.loaded(), l.grant.Preset), func() { ring(s.keeper.moved) })
+	s.keeper.add(l) // before anything happens that it shall tell
 	l.settle() // a grant of nothing is over at once
 	s.leases.Go(func() {
 		select {
@@ -395,6 +437,7 @@ func (s *shift) start(life context.Context, grant *Grant) {
 		}
 		s.keeper.remove(l)
 	})
+	return items, contexts
 }
 
 func (s *shift) loaded() []string {
@@ -430,6 +473,7 @@ type Item struct {
 	OutputTemplate string // the ID of the output template that the app chose, if any
 
 	client    *Client
+	staging   *staging // nil unless the worker has a pipeline
 	cancel    context.CancelCauseFunc
 	moved     func() // tells the keeper that percent has changed
 	percent   atomic.Int64
@@ -540,6 +584,7 @@ func clip(message string) string {
 type standing struct {
 	log      *slog.Logger
 	grace    time.Duration // of items in work when a drain begins
+	draining func()        // called when a drain begins
 	giveBack func()        // what is in work
 	leave    func()        // ends the taking, and with it the run
 
@@ -560,6 +605,7 @@ func (s *standing) obey(d Directive) (changed bool) {
 	s.still()
 	switch d {
 	case DirectiveDrain:
+		s.draining()
 		s.timer = time.AfterFunc(s.grace, s.giveBack)
 	case DirectiveExit:
 		s.leave()

@@ -41,6 +41,10 @@ func (i *Item) DownloadFile(ctx context.Context, file GrantFile, w io.Writer) er
 		return fmt.Errorf("preset %q has no input", i.Preset)
 	}
 	defer clock(&i.transfer)()
+	if data, found := i.staging.input(file.URL); found {
+		_, err := w.Write(data)
+		return err
+	}
 	_, err := i.client.Download(ctx, file.URL, w)
 	if Is(err, "NoSuchKey") {
 		return permanentError{fmt.Errorf("input %q no longer exists", file.Name), err}
@@ -83,6 +87,9 @@ func (i *Item) uploadFile(ctx context.Context, file GrantFile, body Body) error 
 		return fmt.Errorf("preset %q has no output", i.Preset)
 	}
 	defer clock(&i.transfer)()
+	if i.staging.addOutput(file, body) {
+		return nil
+	}
 	err := i.client.Upload(ctx, file.URL, body)
 	rejected, ok := errors.AsType[*Error](err)
 	if ok && (rejected.Code == "EntityTooLarge" || rejected.Status == http.StatusRequestEntityTooLarge) {
@@ -171,7 +178,7 @@ func checkResult(result JSON) error {
 // can accept, because running the handler again would lead to the same rejection.
 func (l *lease) deliver(ctx context.Context, result ItemResult) (ItemResult, error) {
 	ctx = WithTraceparent(ctx, l.grant.Traceparent)
-	_, err := l.queue.Results(ctx, l.grant.LeaseID, result)
+	err := l.send(ctx, result)
 	if Is(err, "FEATURE_LEVEL") && result.Result != "" {
 		l.log.Warn("dropping the JSON result until the upgrade is finalized", "idx", result.Idx)
 		result.Result = ""

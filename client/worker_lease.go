@@ -24,6 +24,9 @@ type lease struct {
 	spool *spool
 	log   *slog.Logger
 
+	successor *successor  // nil if its report never requests the next lease
+	deferred  atomic.Bool // it was prefetched, and is not renewed yet
+
 	mu      sync.Mutex
 	working map[int]*Item
 	sending int                // words on their way
@@ -116,6 +119,48 @@ func (l *lease) report(ctx context.Context, item *Item, result ItemResult) {
 	delete(l.unsent, item.Idx)
 	l.mu.Unlock()
 	l.jot(false)
+}
+
+// successor passes the slot of a lease with one item to the lease that its report returns. Only the
+// item's goroutine uses it.
+type successor struct {
+	shift        *shift
+	taking, life context.Context
+	started      bool // the slot has been passed on
+}
+
+// send reports a result. A success also requests the next lease, unless a poll is already doing so.
+func (l *lease) send(ctx context.Context, result ItemResult) error {
+	report := ResultReport{Results: []ItemResult{result}}
+	next := l.successor
+	if next != nil && result.Status == Done && next.wanted() && !next.shift.polling.Load() {
+		report.Next = new(next.shift.newPoll(1))
+	}
+	receipt, err := l.queue.Report(ctx, l.grant.LeaseID, report)
+	if report.Next != nil && Is(err, CodeValidation) { // an invalid poll must not fail the item
+		_, err = l.queue.Results(ctx, l.grant.LeaseID, result)
+		return err
+	}
+	if err == nil && report.Next != nil && receipt.Next != nil {
+		next.start(&receipt.Next.Grant)
+	}
+	return err
+}
+
+func (n *successor) wanted() bool { return n.taking.Err() == nil && !n.shift.standing.drained() }
+
+// start runs while the reported lease is still open, so a drain waits for the new lease too.
+func (n *successor) start(grant *Grant) {
+	s := n.shift
+	if !n.wanted() {
+		newLease(s.queue, grant, nil, s.log).release(n.life, Release{Reason: string(causeDrain)})
+		return
+	}
+	n.started = len(grant.Items) > 0
+	l := s.start(n.taking, n.life, grant)
+	if !n.wanted() { // the drain began meanwhile, and may have missed this lease
+		l.giveBack(n.life)
+	}
 }
 
 // putOff gives an item back with a delay, as its handler asked. It is as dear as a result: if it got lost, the item would be held
@@ -341,7 +386,16 @@ func (k *keeper) add(l *lease) {
 	k.mu.Lock()
 	k.leases[l.grant.LeaseID] = l
 	k.mu.Unlock()
-	ring(k.wake)
+	if !l.deferred.Load() {
+		ring(k.wake)
+	}
+}
+
+// renew starts the renewals of a prefetched lease.
+func (k *keeper) renew(l *lease) {
+	if l.deferred.Swap(false) {
+		ring(k.wake)
+	}
 }
 
 func (k *keeper) remove(l *lease) {
@@ -383,7 +437,7 @@ func (k *keeper) listen(ctx context.Context) {
 		case <-k.wake: // what was added is in held
 		default:
 		}
-		leases := k.held()
+		leases := slices.DeleteFunc(k.held(), func(l *lease) bool { return l.deferred.Load() })
 		switch {
 		case len(leases) == 0:
 			k.rest(ctx, nil)
