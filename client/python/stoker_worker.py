@@ -34,6 +34,10 @@ Three kinds of processes
 How it behaves
   * It asks for work by a long poll with a poll_id. When a node dies in the middle, the same poll goes to the next node and gets
     the same work; nothing is handed out twice. It asks for as many pictures as there are GPU processes that are ready.
+    The report that frees a GPU process carries the request for its next item.
+  * With pipeline=True (--pipeline), the supervisor leases and downloads the next items shortly before the model needs them, and
+    uploads an item's outputs after its handler has returned. upload_output() then only copies its argument, so it cannot raise
+    a network error. The item is reported when its outputs are stored. See _Pipeline.
   * One parked request renews all leases and carries progress in and cancels out. An older cluster gets a heartbeat
     for each lease instead.
   * A canceled handler has cancel_s to return. Then Canceled is raised in it, and it has cleanup_s to run its finally blocks.
@@ -59,15 +63,18 @@ import argparse
 import asyncio
 import atexit
 import base64
+import collections
 import contextlib
 import email.utils
 import hashlib
+import heapq
 import html
 import http.client
 import importlib
 import inspect
 import io
 import ipaddress
+import itertools
 import json
 import logging
 import math
@@ -82,6 +89,7 @@ import shutil
 import signal
 import socket
 import ssl
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -119,6 +127,11 @@ PAUSE_S = 0.5        # between two reports of progress, and after a control that
 DRAINED_S = 2.0      # how often a drained worker asks whether it may run again
 OLD_S = 300.0        # a cluster without sessions or control is not asked for them again for so long: it may be upgrading
 SPOOL_LIFE_S = 86400.0  # a result older than this has no lease any more
+MAX_PREFETCHED = 3   # per slot: items that wait for a GPU process
+MAX_UPLOADING = 4    # per slot: items in upload; at this number, no handler starts
+MAX_PREFETCH_BYTES = 64 << 20  # per item: beyond this, the handler downloads the remaining inputs
+MAX_LEAD_S = 5.0     # an item is leased at most this long before a GPU process should be free
+OVERRUN_S = 2.0      # how much longer than forecast a prefetched item waits before it is released
 LINE = "%(asctime)s %(levelname)s %(message)s"
 
 
@@ -230,9 +243,11 @@ class Nodes:
         headers = {"Host": target.netloc, "Content-Length": str(size), "Content-Type": kind}
 
         def attempt_at(node):
+            connection = self._connect(node, PATIENCE_S, target.netloc)
+            connection.blocksize = 1 << 18  # the default sends a file in writes of 8 KiB
             source = open(body, "rb") if is_path else None
             try:
-                with _Answer(self._connect(node, PATIENCE_S, target.netloc), "PUT", _rest(target), source or body, headers) as answer:
+                with _Answer(connection, "PUT", _rest(target), source or body, headers) as answer:
                     raw = answer.read()
                     if answer.status // 100 != 2:
                         raise _refusal(answer, raw)
@@ -255,7 +270,7 @@ class Nodes:
                 # read(n) of http.client ends silently when the connection does, so the length is checked here.
                 want, got = answer.getheader("Content-Length"), 0
                 with open(path, "wb") as out:
-                    for block in iter(lambda: answer.read(1 << 16), b""):
+                    for block in iter(lambda: answer.read(1 << 18), b""):
                         out.write(block)
                         got += len(block)
                 if want is not None and got != int(want):
@@ -489,6 +504,7 @@ class Context:
         self._nodes, self._tell, self._ended = nodes, tell, ended
         self._percent, self._stage, self._signed, self._waited = 0, "", 0.0, 0.0
         self._preview_key = None
+        self._staging = None                         # set if the item is pipelined
         self.message = message                       #: the whole lease, as the contract describes it
         self.job_id, self.user_id = message["job_id"], message.get("user_id")
         self.preset = message.get("preset")          #: as "interior"
@@ -527,6 +543,9 @@ class Context:
 
         kind is the media type. It selects the format of a Pillow image (default: PNG). Other
         images are recognized by their content.
+
+        You may change or delete body as soon as this returns. With pipeline=True, a copy is
+        uploaded after the handler has returned.
         """
         name, url = self._only_file("output", name)
         self._put(name, url, body, kind, "image/png")
@@ -581,6 +600,9 @@ class Context:
     def _get(self, name, url, path):
         try:
             with self._elsewhere():
+                if self._staging and url in self._staging.inputs:
+                    with contextlib.suppress(OSError):  # then download it, which raises what applies
+                        return self._staging.read_input(url, path)
                 return self._nodes.get(url, path)
         except Refused as refused:
             if refused.code != "NoSuchKey":
@@ -589,18 +611,13 @@ class Context:
 
     def _put(self, name, url, body, kind, default_kind):
         body, kind = _encode_body(body, kind, default_kind)
-        size = len(body) if isinstance(body, (bytes, bytearray)) else os.path.getsize(body)
-        too_large = 'output "%s" is too large at %d bytes: ' % (name, size)
         limit = self.message.get("max_output")
-        if limit and size > limit:
-            raise _Permanent(400, "EntityTooLarge", too_large + "limits.max_output is %d bytes" % limit)
-        try:
-            with self._elsewhere():
-                self._nodes.put(url, body, kind)
-        except Refused as refused:
-            if refused.code != "EntityTooLarge" and refused.status != 413:  # 413 is a proxy's limit
-                raise
-            raise _Permanent(refused.status, refused.code, too_large + refused.message) from refused
+        if limit and _size_of(body) > limit:
+            raise _Permanent(400, "EntityTooLarge", _too_large(name, body) + "limits.max_output is %d bytes" % limit)
+        with self._elsewhere():
+            deferred = self._staging and self._staging.defers_uploads and self._staging.add_output(name, url, body, kind)
+            if not deferred:
+                _upload(self._nodes, name, url, body, kind)
 
     def _sign(self):
         now = time.monotonic()
@@ -618,6 +635,72 @@ class Context:
         finally:
             self._waited += time.monotonic() - began
             self._sign()
+
+
+class _Staging:
+    """The files of a pipelined item, in a directory that the supervisor and a GPU process share."""
+
+    def __init__(self, directory: str, defers_uploads: bool) -> None:
+        self.directory, self.defers_uploads = directory, defers_uploads
+        self.inputs: dict[str, str] = {}                    # path by URL
+        self.outputs: dict[str, tuple[str, str, str]] = {}  # (name, path, media type) by URL
+
+    def fetch_inputs(self, nodes: Nodes, item: dict, abandoned: threading.Event) -> None:
+        size = 0
+        for url in itertools.chain.from_iterable(_files_by_name(item, "input").values()):
+            if size >= MAX_PREFETCH_BYTES or abandoned.is_set():
+                return
+            path = self._new_path()
+            nodes.get(url, path)
+            size += os.path.getsize(path)
+            self.inputs = {**self.inputs, url: path}  # another thread may be pickling the old dict
+
+    def read_input(self, url: str, path: str | None) -> bytes | None:
+        if path is not None:
+            shutil.copyfile(self.inputs[url], path)
+            return None
+        with open(self.inputs[url], "rb") as source:
+            return source.read()
+
+    def add_output(self, name: str, url: str, body: bytes | str, kind: str) -> bool:
+        """Copy an output for a later upload. Returns False if that failed, as on a full disk."""
+        replaced = self.outputs.pop(url, None)
+        if replaced:
+            _unlink(replaced[1])
+        try:
+            path = self._new_path()
+            if isinstance(body, (bytes, bytearray)):
+                with open(path, "wb") as out:
+                    out.write(body)
+            else:
+                shutil.copyfile(body, path)
+        except OSError as error:
+            log.warning('uploading output "%s" in the handler, because it cannot be copied: %s', name, error)
+            return False
+        self.outputs[url] = (name, path, kind)
+        return True
+
+    def _new_path(self) -> str:
+        with contextlib.suppress(FileExistsError):
+            os.mkdir(self.directory, 0o700)
+        return os.path.join(self.directory, uuid.uuid4().hex)
+
+
+def _upload(nodes: Nodes, name: str, url: str, body: bytes | str, kind: str) -> None:
+    try:
+        nodes.put(url, body, kind)
+    except Refused as refused:
+        if refused.code != "EntityTooLarge" and refused.status != 413:  # 413 is a proxy's limit
+            raise
+        raise _Permanent(refused.status, refused.code, _too_large(name, body) + refused.message) from refused
+
+
+def _size_of(body: bytes | str) -> int:
+    return len(body) if isinstance(body, (bytes, bytearray)) else os.path.getsize(body)
+
+
+def _too_large(name: str, body: bytes | str) -> str:
+    return 'output "%s" is too large at %d bytes: ' % (name, _size_of(body))
 
 
 def _files_by_name(item, role):
@@ -998,7 +1081,7 @@ class _Port:
 # ---- the GPU process -------------------------------------------------------------------------------------------------------
 
 def _gpu_process(connection, spec, isolated):
-    """Work off what the supervisor sends: ("work", key, message, item), ("cancel", key), ("interrupt", key), ("stop",).
+    """Work off what the supervisor sends: ("work", key, message, item, staging), ("cancel", key), ("interrupt", key), ("stop",).
 
     It says ("ready", presets) or ("unfit", text) or ("broken", text), then for each piece of work ("began", key), any number of
     ("alive", key), ("percent", key, n, stage), ("loaded", key, presets), and ("ended", key, outcome).
@@ -1065,14 +1148,14 @@ def _work_off(port, connection, handler, nodes, isolated):
         task = work.get()
         if task is None:
             return
-        key, message, item = task
-        outcome = _work(port, handler, nodes, key, message, item, ended[key])
+        key, message, item, staging = task
+        outcome = _work(port, handler, nodes, key, message, item, ended[key], staging)
         del ended[key]
         if not port.send("ended", key, outcome) or outcome.get("spoiled"):
             return
 
 
-def _work(port, handler, nodes, key, message, item, ended):
+def _work(port, handler, nodes, key, message, item, ended, staging):
     """Run the function once. The outcome is {"result"} for a picture that ended, {"reason", "after"} for work to be given back."""
     port.send("began", key)
     began, context, outcome = time.monotonic(), None, {}
@@ -1084,7 +1167,10 @@ def _work(port, handler, nodes, key, message, item, ended):
                 outcome = {"reason": handler(message, nodes)}
             else:
                 context = Context(nodes, message, item, lambda verb, *rest: port.send(verb, key, *rest), ended)
+                context._staging = staging
                 outcome = {"result": _done(context, handler(context))}
+                if staging and staging.defers_uploads:
+                    outcome["uploads"] = staging.outputs
         finally:
             _Interruption.running = None
     except (Exception, Canceled) as error:
@@ -1097,6 +1183,7 @@ def _work(port, handler, nodes, key, message, item, ended):
     if "result" in outcome:
         on_gpu = time.monotonic() - began - (context._waited if context else 0)
         outcome["result"].setdefault("gpu_ms", max(int(on_gpu * 1000), 0))
+        outcome["busy_s"] = on_gpu
     return outcome
 
 
@@ -1179,7 +1266,7 @@ class _Spool:
         user = os.getuid() if hasattr(os, "getuid") else 0
         self._root = root or os.path.join(tempfile.gettempdir(), "stoker-worker-%d" % user)
         self._cluster = hashlib.sha256(token.encode()).hexdigest()[:12] + "-"
-        self._made, self._lock, self._folder = 0, None, None
+        self._serials, self._lock, self._folder = itertools.count(1), None, None
         name = self._cluster + re.sub(r"[^A-Za-z0-9._-]", "_", worker_id)[:80]
         try:
             os.makedirs(self._root, mode=0o700, exist_ok=True)
@@ -1197,10 +1284,10 @@ class _Spool:
     def put(self, lease_id, job_id, result):
         """Keep a result and return (name, record), to be sent; the name is None if it could not be written."""
         record = {"lease_id": lease_id, "job_id": job_id, "at": time.time(), "result": result}
-        self._made += 1
+        serial = next(self._serials)  # upload threads call this too
         if self._folder is None:
-            return "#%d" % self._made, record
-        path = os.path.join(self._folder, "%d-%d.json" % (time.time_ns(), self._made))
+            return "#%d" % serial, record
+        path = os.path.join(self._folder, "%d-%d.json" % (time.time_ns(), serial))
         try:
             with open(path + ".new", "w") as out:
                 json.dump(record, out)
@@ -1234,6 +1321,16 @@ class _Spool:
                 if not mine:
                     lock.close()
         return found
+
+    def staging_directory(self) -> str | None:
+        """Return an empty directory for pipelined files, or None. Removes what a crash left in it."""
+        if self._folder is None:
+            return None
+        path = os.path.join(self._folder, "staging")
+        shutil.rmtree(path, ignore_errors=True)
+        with contextlib.suppress(OSError):  # the transfers then fall back to the handler's thread
+            os.mkdir(path, 0o700)
+        return path
 
     def close(self):
         if self._lock:
@@ -1324,9 +1421,12 @@ class _Held:
         self.over = False      # nothing of it is in work any more
         self.owed = 0          # results and releases on their way
         self.percent, self.told, self.dropped = {}, {}, set()
+        # If a worker dies, a lease that it never renewed costs no attempt. So a prefetched lease is
+        # first renewed when its item starts, or after a third of its TTL.
+        self.deferred = False
 
     def renewable(self):
-        return self.owed > 0 or (not self.over and time.monotonic() < self.until)
+        return self.owed > 0 or (not self.over and not self.deferred and time.monotonic() < self.until)
 
     def news(self):
         return [progress for idx, progress in sorted(self.percent.items()) if self.told.get(idx) != progress]
@@ -1356,9 +1456,11 @@ def _lease_path(lease_id, verb):
 class _Control:
     """All that is said to the cluster and heard from it.
 
-    From the supervisor: ("free", n, presets, grants seen), ("until", lease, seconds), ("quiet", lease), ("percent", lease, idx, n, stage),
-    ("deliver", name, record), ("release", lease, items, reason, delay), ("over", lease), ("drain",), ("quit",).
-    To it: ("grant", message), ("cancel", lease, idxs), ("lost", lease), ("directive", word), ("sent", name), ("log", level, text),
+    From the supervisor: ("free", n, presets, grants seen, prefetch turn), ("until", lease, seconds), ("quiet", lease),
+    ("percent", lease, idx, n, stage), ("renew", lease), ("deliver", name, record, the arguments of "free" or None),
+    ("release", lease, items, reason, delay), ("over", lease), ("drain",), ("quit",).
+    To it: ("grant", message, seconds that a prefetch took or None), ("cancel", lease, idxs), ("lost", lease), ("directive", word),
+    ("sent", name), ("log", level, text),
     ("asks",) with each poll, ("refused", status, code, text), and ("parted",) when no grant will come any more.
     """
 
@@ -1367,6 +1469,8 @@ class _Control:
         self._nodes = Nodes(spec["endpoints"], spec["token"], spec["ca"])
         self._changed = threading.Condition(threading.RLock())
         self._free, self._loaded, self._granted = 0, [], 0
+        self._turn, self._empty_turn = 0, 0    # see _Pipeline.turn; the last one that found no work
+        self._asking = False                   # a request for work is in flight, alone or in a report
         self._held = {}                        # leases by id
         self._unsent = {}                      # (name, record) by lease
         self._busy = 0                         # threads that deliver or release
@@ -1404,10 +1508,10 @@ class _Control:
 
     # What the supervisor says.
 
-    def _on_free(self, free, loaded, seen):
+    def _on_free(self, free, loaded, seen, turn):
         with self._changed:
             if seen == self._granted:  # else it was said before a grant reached the supervisor
-                self._free, self._loaded = free, loaded
+                self._free, self._loaded, self._turn = free, loaded, turn
                 self._changed.notify_all()
 
     def _on_until(self, lease_id, seconds):
@@ -1434,8 +1538,20 @@ class _Control:
                 self._held[lease_id].over = True
                 self._let_go(lease_id)
 
-    def _on_deliver(self, name, record):
-        self._deliver(name, record)
+    def _on_renew(self, lease_id: str) -> None:
+        with self._changed:
+            if lease_id in self._held and self._held[lease_id].deferred:
+                self._held[lease_id].deferred = False
+                self._hurry()
+
+    def _on_deliver(self, name, record, capacity):
+        with self._changed:  # throughout, so that the polling thread cannot claim the free slot first
+            poll = None
+            if capacity:
+                self._on_free(*capacity)
+                if self._free > 0 and self._can_ask() and self._session and record["lease_id"] not in self._unsent:
+                    self._asking, poll = True, self._poll_body(self._free, 0)
+            self._deliver(name, record, poll)
 
     def _on_release(self, lease_id, items, reason, delay):
         with self._changed:
@@ -1458,21 +1574,43 @@ class _Control:
                 self._changed.wait_for(lambda: self._draining.is_set() or not any(
                     name in old for unsent in self._unsent.values() for name, _ in unsent), PATIENCE_S)
             while self._may_ask():
-                if self._directive == "drain":
-                    self._ask_for_directive()
-                elif self._begin_session():
-                    self._poll()
+                try:
+                    if self._directive == "drain":
+                        self._ask_for_directive()
+                    elif self._begin_session():
+                        self._poll()
+                finally:
+                    self._end_asking(None)
         except Refused as refused:
             self.port.send("refused", refused.status, refused.code, refused.message)
         finally:
+            with self._changed:
+                self._changed.wait_for(lambda: not self._asking)  # a report may still return a lease
             self.port.send("parted")
 
     def _may_ask(self):
         """Wait until there is a GPU process without work; False when the worker goes. One that cannot deliver takes no more."""
         with self._changed:
-            self._changed.wait_for(lambda: self._draining.is_set() or self._directive == "drain" or (
-                self._free > 0 and self._directive == "run" and sum(map(len, self._unsent.values())) <= self._spec["slots"]))
-            return not self._draining.is_set()
+            self._changed.wait_for(lambda: self._draining.is_set() or (self._directive == "drain" and not self._asking) or (
+                (self._free > 0 or self._turn > self._empty_turn) and self._can_ask()))
+            if self._draining.is_set():
+                return False
+            self._asking = True
+            return True
+
+    def _can_ask(self) -> bool:
+        """Report whether a request for work may be sent now. The caller holds the lock."""
+        if self._asking or self._draining.is_set() or self._directive != "run":
+            return False
+        return sum(map(len, self._unsent.values())) <= self._spec["slots"]
+
+    def _end_asking(self, grant: dict | None) -> None:
+        """Allow the next request for work. grant is the lease that a report returned, if any."""
+        with self._changed:
+            if grant:
+                self._take(grant)
+            self._asking = False
+            self._changed.notify_all()
 
     def _begin_session(self):
         if self._session or time.monotonic() < self._no_session:
@@ -1500,19 +1638,15 @@ class _Control:
     def _poll(self):
         """One poll, until it is answered: every attempt carries the same poll_id, so a grant whose answer was lost comes again."""
         with self._changed:
-            free = min(self._free, MOST_ITEMS)
-            body = {"worker_id": self._spec["worker_id"], "presets": self._spec["presets"], "max_items": free,
-                    "wait_s": self._wait_s, "poll_id": uuid.uuid4().hex, "loaded": self._loaded, "held": self._ids(),
-                    "free_slots": free}
-            body.update({k: self._spec[k] for k in ("reads", "max_megapixels") if self._spec[k]})
-            if self._session:
-                body["session_id"] = self._session
-            if self._spec["whole_job"]:
-                body["whole_job"] = True
+            turn, prefetch = self._turn, self._free <= 0
+            if prefetch and not turn:
+                return  # the demand ended while the session was opened
+            # A prefetch does not wait, so new work goes to the idle workers, whose polls do.
+            body = self._poll_body(1, 0) if prefetch else self._poll_body(self._free, self._wait_s)
         began = time.monotonic()
         self.port.send("asks")
         try:
-            answer = self._nodes.call("/queue/lease", body, None, self._wait_s + ATTEMPT_S, self._draining, self._parked)
+            answer = self._nodes.call("/queue/lease", body, None, body["wait_s"] + ATTEMPT_S, self._draining, self._parked)
         except Unreachable:  # only draining ends it
             self._sweep(body)
             return
@@ -1524,20 +1658,41 @@ class _Control:
             self._draining.wait(random.uniform(0, 2 * PAUSE_S))
             return
         if answer and answer.get("lease_id"):
-            self._take(answer)
+            self._take(answer, time.monotonic() - began if prefetch else None)
             return
         changed = self._hear(answer or {})
-        if not changed and time.monotonic() - began < min(PAUSE_S, self._wait_s / 2):  # it was not parked at all
+        if prefetch:
+            self._empty_turn = turn
+        elif not changed and time.monotonic() - began < min(PAUSE_S, self._wait_s / 2):  # it was not parked at all
             self._draining.wait(random.uniform(PAUSE_S, 2 * PAUSE_S))
 
-    def _take(self, message):
+    def _poll_body(self, items: int, wait_s: int) -> dict:
+        """Return a lease request with a new poll_id. The caller holds the lock."""
+        items = min(items, MOST_ITEMS)
+        body = {"worker_id": self._spec["worker_id"], "presets": self._spec["presets"], "max_items": items,
+                "wait_s": wait_s, "poll_id": uuid.uuid4().hex, "loaded": self._loaded, "held": self._ids(),
+                "free_slots": items}
+        body.update({k: self._spec[k] for k in ("reads", "max_megapixels") if self._spec[k]})
+        if self._session:
+            body["session_id"] = self._session
+        if self._spec["whole_job"]:
+            body["whole_job"] = True
+        return body
+
+    def _take(self, message, prefetch_s=None):
         with self._changed:
             self._free = 0 if self._spec["whole"] else self._free - len(message["items"])
             self._granted += 1
-            self._held[message["lease_id"]] = _Held(message)
-            self._skipped = None
-            self._hurry()
-            self.port.send("grant", message)
+            held = self._held[message["lease_id"]] = _Held(message)
+            self._skipped, self._turn = None, 0
+            if prefetch_s is None:
+                self._hurry()
+            else:
+                held.deferred = True
+                timer = threading.Timer(held.ttl / 3 - prefetch_s, self._on_renew, (held.id,))
+                timer.daemon = True
+                timer.start()
+            self.port.send("grant", message, prefetch_s)
         self._hear(message)
 
     def _sweep(self, body):
@@ -1762,17 +1917,17 @@ class _Control:
 
     # Delivering.
 
-    def _deliver(self, name, record):
+    def _deliver(self, name, record, poll=None):
         lease_id = record["lease_id"]
         with self._changed:
             begin = lease_id not in self._unsent
             self._unsent.setdefault(lease_id, []).append((name, record))
             if begin:
                 self._owe(lease_id, 1)
-                threading.Thread(target=self._send, args=(lease_id,), daemon=True).start()
+                threading.Thread(target=self._send, args=(lease_id, poll), daemon=True).start()
 
-    def _send(self, lease_id):
-        """Report what is there for a lease, until it is acknowledged or the lease is lost."""
+    def _send(self, lease_id, poll):
+        """Report what is there for a lease, until it is acknowledged or the lease is lost. The first report carries poll."""
         most = MOST_ITEMS
         try:
             while True:
@@ -1782,12 +1937,19 @@ class _Control:
                         self._unsent.pop(lease_id, None)
                         return
                 body = {"results": [record["result"] for _, record in batch]}
+                if poll:
+                    body["next"] = poll  # every retry has the same poll_id, and so returns the same lease
                 try:
-                    self._nodes.call(_lease_path(lease_id, "results"), body, None, PROMPT_S, self._gone, trace=self._trace(lease_id))
+                    receipt = self._nodes.call(_lease_path(lease_id, "results"), body, None, PROMPT_S, self._gone,
+                                               trace=self._trace(lease_id))
                 except Refused as refused:
                     if refused.code == "LEASE_LOST":
                         self._lose(lease_id)
                         return
+                    if poll:  # it may be what was rejected, so report without it
+                        poll = None
+                        self._end_asking(None)
+                        continue
                     if refused.status in (401, 403):  # about us, not about the result; the spool keeps it
                         self.port.send("refused", refused.status, refused.code, refused.message)
                         return
@@ -1805,6 +1967,9 @@ class _Control:
                         self._owe(lease_id, 1)
                     self._release(lease_id, [record["result"]["idx"]], "result rejected: " + refused.code, None)
                 else:
+                    if poll:
+                        poll = None
+                        self._end_asking((receipt or {}).get("next"))
                     for _, record in batch:
                         result = record["result"]
                         outcome = "%s: %s" % (result["cause"], result["error"]) if "cause" in result else result["status"]
@@ -1817,6 +1982,8 @@ class _Control:
         except Unreachable as error:
             log.error("results not delivered, the spool keeps them: %s", error)
         finally:
+            if poll:
+                self._end_asking(None)
             with self._changed:
                 self._owe(lease_id, -1)
 
@@ -1860,6 +2027,7 @@ class _Lease:
         self.load, self.exec = message.get("load_budget_s") or 0, message.get("exec_budget_s") or 0
         self.deadline = time.monotonic() + (self.load + self.exec if self.exec else START_S + STALL_S)
         self.begun = False
+        self.is_retry = (message.get("attempt") or 1) > 1
         self.vouched = None
 
 
@@ -1874,6 +2042,12 @@ class _Task:
         self.began, self.sign = None, time.monotonic()
         self.kill_at = None  # canceled, and this is when it is interrupted; after that, when its process dies
         self.interrupted = False
+        # The rest is for the pipeline.
+        self.staging = None
+        self.abandoned = threading.Event()  # ends its transfers after the current file
+        self.release_at = None              # set if it was prefetched: it does not wait for longer
+        self.poll_s = 0.0                   # how long the request for its lease took
+        self.warm = False                   # its model was loaded when it started
 
     def idxs(self):
         return set(self.lease.working) if self.item is None else {self.item["idx"]} & self.lease.working
@@ -1923,6 +2097,149 @@ class _Slot:
             self.link.send(message)
 
 
+class _Pipeline:
+    """Overlaps the transfers of other items with the model, and decides when to lease ahead.
+
+    Transfers run in threads of the supervisor. There, the model cannot block them by holding the
+    GIL, and they survive a GPU process that the next item kills. Images pass between the processes
+    as files, so memory use does not depend on their size.
+
+    An item is prefetched when the forecast says that a GPU process will be free by the time that
+    it has been leased and downloaded. A slow model therefore prefetches only near its end.
+
+    A retry runs alone: nothing is prefetched behind it, and it overlaps no upload. If an item kills
+    the whole worker, another item thus loses at most its first attempt.
+    """
+
+    def __init__(self, nodes: Nodes, spool: _Spool, directory: str, slots: list[_Slot]) -> None:
+        self._nodes, self._spool, self._directory, self._slots = nodes, spool, directory, slots
+        self._busy_s = collections.defaultdict(lambda: collections.deque(maxlen=9))  # recent times, by preset
+        self._fetch_s = collections.deque([0.25], maxlen=9)  # recent times to lease and download an item
+        self._deferred = []     # threads that start after the GPU processes have been given work
+        self._staged = set()    # tasks whose files may exist
+        self.downloading, self.uploading = set(), set()
+        self.turn = 1           # counts started items; a prefetch that finds no work is not repeated in its turn
+        self.link, theirs = _SPAWN.Pipe(duplex=False)
+        self._port = _Port(theirs)
+
+    def lead_s(self) -> float:
+        """Return how long before a GPU process is free its next item should be leased."""
+        return min(1.5 * max(self._fetch_s), MAX_LEAD_S)
+
+    def prefetch_at(self, waiting: list[_Task], now: float) -> float:
+        """Return when to lease one more item, or infinity if there is no forecast or no room."""
+        if len(waiting) >= MAX_PREFETCHED * len(self._slots) or self.backed_up():
+            return math.inf
+        running = [slot.task for slot in self._slots if slot.task]
+        if any(task.lease.is_retry for task in running + waiting):
+            return math.inf
+        free_at = sorted(self._free_at(slot, now) for slot in self._slots)
+        for task in waiting:
+            heapq.heapreplace(free_at, free_at[0] + self._expected_s(task))
+        return free_at[0] - self.lead_s()
+
+    def backed_up(self) -> bool:
+        return len(self.uploading) >= MAX_UPLOADING * len(self._slots)
+
+    def may_start(self, task: _Task, now: float) -> bool:
+        if self.backed_up() or (task.lease.is_retry and self.uploading):
+            return False
+        return task not in self.downloading or now >= task.release_at
+
+    def admit(self, task: _Task, poll_s: float | None) -> None:
+        """Prepare a new task. poll_s is None unless it was prefetched."""
+        task.staging = _Staging(os.path.join(self._directory, str(task.key)), defers_uploads=not task.lease.is_retry)
+        self._staged.add(task)
+        if poll_s is None:
+            return
+        # The lease's time budget is already running, so waiting may use only a quarter of it.
+        patience = min(self.lead_s() + OVERRUN_S, task.lease.exec / 4 or math.inf)
+        task.release_at, task.poll_s = time.monotonic() + patience, poll_s
+        self.downloading.add(task)
+        self._defer(self._download, task)
+
+    def start(self, task: _Task, slot: _Slot) -> None:
+        self.turn += 1
+        task.warm = task.lease.message.get("preset") in slot.loaded
+
+    def note_busy_time(self, task: _Task, seconds: float) -> None:
+        if task.warm:
+            self._busy_s[task.lease.message.get("preset")].append(seconds)
+
+    def upload(self, task: _Task, outcome: dict) -> None:
+        self.uploading.add(task)
+        self._defer(self._upload, task, outcome)
+
+    def advance(self) -> None:
+        """Start the pending transfers, and delete the files of tasks that have ended."""
+        in_use = self.downloading | self.uploading | {slot.task for slot in self._slots}
+        for task in [task for task in self._staged if not task.idxs()]:
+            task.abandoned.set()
+            if task not in in_use:
+                self._staged.remove(task)
+                self._defer(shutil.rmtree, task.staging.directory, True)
+        while self._deferred:
+            self._deferred.pop(0).start()
+
+    def finish(self, verb: str, key: int, *rest: object) -> _Task:
+        """Record a message from a transfer thread, and return its task."""
+        active = self.downloading if verb == "downloaded" else self.uploading
+        task = next(task for task in active if task.key == key)
+        active.remove(task)
+        if verb == "downloaded" and rest[0] is not None:
+            self._fetch_s.append(task.poll_s + rest[0])
+        return task
+
+    def close(self) -> None:
+        for task in self._staged:
+            task.abandoned.set()
+        self.link.close()
+        self._port.close()
+        shutil.rmtree(self._directory, ignore_errors=True)
+
+    def _defer(self, function: object, *arguments: object) -> None:
+        self._deferred.append(threading.Thread(target=function, args=arguments, daemon=True))
+
+    def _expected_s(self, task: _Task) -> float:
+        times = self._busy_s.get(task.lease.message.get("preset"))
+        return statistics.median(times) if times else math.inf
+
+    def _free_at(self, slot: _Slot, now: float) -> float:
+        task = slot.task
+        if not task:
+            return now if slot.ready else math.inf
+        if task.kill_at or not task.warm:  # loading a model takes long, and may evict another
+            return math.inf
+        end = (task.began or task.sign) + self._expected_s(task)
+        return max(end, now) if now < end + self.lead_s() else math.inf
+
+    def _download(self, task: _Task) -> None:
+        began, seconds = time.monotonic(), None
+        try:
+            task.staging.fetch_inputs(self._nodes, task.item, task.abandoned)
+            seconds = time.monotonic() - began
+        except (Refused, Unreachable, OSError) as error:
+            log.warning("job %s: prefetch failed, the handler will download the input: %s", task.lease.job, error)
+        finally:
+            self._port.send("downloaded", task.key, seconds)
+
+    def _upload(self, task: _Task, outcome: dict) -> None:
+        """Store the outputs, then spool the result. The syncs would delay the supervisor's loop."""
+        result, spooled = outcome["result"], None
+        try:
+            for url, (name, path, kind) in outcome["uploads"].items():
+                if not task.abandoned.is_set():
+                    _upload(self._nodes, name, url, path, kind)
+        except Exception as error:
+            cause = "bad_input" if isinstance(error, _Permanent) else "transient"
+            result = dict(_failed(cause, error), gpu_ms=result["gpu_ms"])
+        try:
+            if not task.abandoned.is_set():
+                spooled = self._spool.put(task.lease.id, task.lease.job, dict(result, idx=task.item["idx"]))
+        finally:
+            self._port.send("uploaded", task.key, spooled)
+
+
 class _Supervisor:
     """One run of a worker: a loop over what the control process, the GPU processes and the clock say."""
 
@@ -1934,10 +2251,12 @@ class _Supervisor:
         self.slots = [_Slot(spec) for _ in range(1 if self.whole else worker.slots)]
         self.spool = _Spool(worker.spool, worker.token, worker.worker_id)
         self.unsent = self.spool.leftovers()
+        self.pipeline = self._new_pipeline() if worker.pipeline and not self.whole else None
         self.boot_id = uuid.uuid4().hex
         self.control = self.link = self.port = None
         self.leases, self.waiting = {}, []
         self.granted, self.said = 0, None
+        self.planned_at = 0.0                       # when the demand for work was last computed
         self.asked, self.busy_at = False, 0.0       # for work, ever; and the last time that there was some
         self.failure = None                         # what run() raises in the end
         self.ever_ready = self.parted = False
@@ -1953,12 +2272,21 @@ class _Supervisor:
                 self._spawn()
                 self._assign()
                 self._say_free()
+                if self.pipeline:
+                    self.pipeline.advance()
                 self._hear()
                 self._watch()
         finally:
             self._close()
         if self.failure:
             raise self.failure
+
+    def _new_pipeline(self) -> _Pipeline | None:
+        directory = self.spool.staging_directory()
+        if directory is None:
+            log.warning("the pipeline is off, because it needs the spool directory")
+            return None
+        return _Pipeline(self.w.nodes, self.spool, directory, self.slots)
 
     # The control process.
 
@@ -1997,12 +2325,16 @@ class _Supervisor:
         sources = list(links) + [self.w._bell]
         if not self.link.closed:
             sources.append(self.link)
+        if self.pipeline:
+            sources.append(self.pipeline.link)
         for source in multiprocessing.connection.wait(sources, self._patience()):
             if source is self.w._bell:
                 self.w._bell.recv(64)
                 self._drain()
             elif source is self.link:
                 self._read(self.link, self._from_control)
+            elif source not in links:
+                self._read(source, self._from_transfer)
             else:
                 self._read(source, lambda *message: self._from_gpu(links[source], *message))
         # A process that forked may be dead though its pipe is open.
@@ -2040,6 +2372,10 @@ class _Supervisor:
         for slot in self.slots:
             if slot.task and not slot.task.kill_at:
                 times.append(self._limit(slot.task)[0])
+        if self.pipeline:
+            now = time.monotonic()
+            upcoming = [self.pipeline.prefetch_at(self.waiting, now)] + [task.release_at or 0 for task in self.waiting]
+            times += [t for t in upcoming if t > self.planned_at]
         return min(max(min(times) - time.monotonic(), 0.0) if times else 0.5, 0.5)
 
     def _from_control(self, verb, *rest):
@@ -2048,6 +2384,8 @@ class _Supervisor:
         elif verb == "grant":
             self._granted(*rest)
         elif verb == "cancel":
+            if rest[0] in self.leases:  # the job's prefetched items may be canceled too, unknown to us
+                self._release_prefetched("preempted", job=self.leases[rest[0]].job)
             self._cancel(rest[0], rest[1], "canceled")
         elif verb == "lost":
             if rest[0] in self.leases:
@@ -2063,7 +2401,7 @@ class _Supervisor:
         elif verb == "parted":
             self.parted = True
 
-    def _granted(self, message):
+    def _granted(self, message, prefetch_s):
         self.granted += 1
         lease = _Lease(message)
         self.leases[lease.id] = lease
@@ -2072,6 +2410,9 @@ class _Supervisor:
         self.waiting += tasks
         if self._leaving() or self.paused:
             self._give_back(lease, set(lease.working), "drain")
+        elif self.pipeline:
+            for task in tasks:
+                self.pipeline.admit(task, prefetch_s)
         self._settle(lease)
 
     def _directive(self, word):
@@ -2079,6 +2420,7 @@ class _Supervisor:
             self._drain()
         elif word == "drain" and not self._leaving():
             self.paused, self.give_back_at = True, time.monotonic() + self.w.grace_s
+            self._release_prefetched("drain")
         elif word == "run" and not self._leaving():
             self.paused, self.give_back_at = False, None
 
@@ -2104,18 +2446,43 @@ class _Supervisor:
         elif verb == "ended":
             self._ended(slot, task, rest[1])
 
+    def _from_transfer(self, verb: str, *rest: object) -> None:
+        task = self.pipeline.finish(verb, *rest)
+        if verb != "uploaded" or not rest[1]:
+            return
+        name, record = rest[1]
+        if not task.idxs():  # canceled, lost or released during the upload
+            _unlink(name)
+            return
+        task.lease.working -= task.idxs()
+        self._deliver(name, record)
+        self._settle(task.lease)
+
     # Pictures.
 
     def _assign(self):
+        now = time.monotonic()
+        self.waiting = [task for task in self.waiting if task.idxs()]  # not those that were canceled before they began
         for slot in self.slots:
-            while self.waiting and not self.waiting[0].idxs():
-                self.waiting.pop(0)  # canceled before it began
-            if not self.waiting:
-                return
-            if slot.ready and not slot.task:
-                task = slot.task = self.waiting.pop(0)
-                task.sign = time.monotonic()
-                slot.say("work", task.key, task.lease.message, task.item)
+            if not slot.ready or slot.task:
+                continue
+            task = next((task for task in self.waiting if not self.pipeline or self.pipeline.may_start(task, now)), None)
+            if not task:
+                break
+            self.waiting.remove(task)
+            slot.task, task.sign = task, now
+            slot.say("work", task.key, task.lease.message, task.item, task.staging)
+            if self.pipeline:
+                self.pipeline.start(task, slot)
+            if task.release_at:
+                self.port.send("renew", task.lease.id)
+        self._release_prefetched("preempted", due=now)
+
+    def _release_prefetched(self, reason: str, due: float = math.inf, job: str | None = None) -> None:
+        """Release the prefetched items that have not started: all, those due by a time, or those of a job."""
+        for task in list(self.waiting):
+            if task.release_at and task.release_at <= due and job in (None, task.lease.job):
+                self._give_back(task.lease, task.idxs(), reason)
 
     def _begin(self, slot, task):
         lease = task.lease
@@ -2131,7 +2498,13 @@ class _Supervisor:
         made = outcome.get("result", {}).get("status") == "done" or outcome.get("reason") == "not reported"
         if made and not slot.told:
             slot.loaded.add(task.lease.message.get("preset"))
-        if not task.kill_at:
+        if made and self.pipeline:
+            self.pipeline.note_busy_time(task, outcome["busy_s"])
+        if outcome.get("result", {}).get("cause") == "model_missing":
+            self._release_prefetched("preempted")  # they may need the same model
+        if "uploads" in outcome and not task.kill_at:
+            self.pipeline.upload(task, outcome)
+        elif not task.kill_at:
             self._conclude(task, outcome)
         if outcome.get("spoiled"):
             if not task.interrupted:
@@ -2146,10 +2519,16 @@ class _Supervisor:
             items = None if task.item is None else idxs
             self.port.send("release", lease.id, items, outcome["reason"], outcome.get("after"))
         for idx in idxs if "result" in outcome else ():
-            name, record = self.spool.put(lease.id, lease.job, dict(outcome["result"], idx=idx))
-            self.unsent[name] = record
-            self.port.send("deliver", name, record)
+            self._deliver(*self.spool.put(lease.id, lease.job, dict(outcome["result"], idx=idx)))
         self._settle(lease)
+
+    def _deliver(self, name: str, record: dict) -> None:
+        """Have a spooled result reported. A success may carry the request for the next item."""
+        self.unsent[name] = record
+        capacity = None
+        if record["result"]["status"] == "done":
+            capacity = self.said = self._capacity()
+        self.port.send("deliver", name, record, capacity)
 
     def _settle(self, lease):
         if not lease.working and self.leases.pop(lease.id, None):
@@ -2252,6 +2631,8 @@ class _Supervisor:
         limits = [self._limit(slot.task)[0] for slot in self.slots if slot.task and slot.task.lease is lease]
         if any(task.lease is lease for task in self.waiting):
             limits.append(lease.deadline)
+        if self.pipeline:
+            limits += [task.sign + STALL_S for task in self.pipeline.uploading if task.lease is lease]
         limit = max(limits or [now])
         if lease.vouched is None or abs(limit - lease.vouched) > min(1.0, max(limit - now, 0) / 4):
             lease.vouched = limit
@@ -2269,6 +2650,7 @@ class _Supervisor:
     def _replace(self, slot, after=0.0):
         slot.kill()
         slot.start_at = time.monotonic() + after
+        self._release_prefetched("preempted")  # the new process must load its model first
 
     def _kill(self, slot, cause, why):
         """End a process and report its pictures."""
@@ -2316,14 +2698,23 @@ class _Supervisor:
         self._replace(slot, random.uniform(0.5, 1.0) * 2 ** slot.failures)
 
     def _say_free(self):
-        idle = sum(slot.ready and not slot.task for slot in self.slots) - len(self.waiting)
-        free = max(idle * self.w.slots if self.whole else idle, 0)
-        if self._leaving() or self.paused:
-            free = 0
-        said = (free, sorted(set().union(*(slot.loaded for slot in self.slots)) - {None, ""})[:MOST_ITEMS], self.granted)
+        said = self._capacity()
         if said != self.said:
             self.said = said
             self.port.send("free", *said)
+
+    def _capacity(self) -> tuple[int, list[str], int, int]:
+        """Return the free slots, the loaded presets, the grants seen, and the turn if a prefetch is due or else 0."""
+        now = self.planned_at = time.monotonic()
+        idle = sum(slot.ready and not slot.task for slot in self.slots) - len(self.waiting)
+        free = max(idle * self.w.slots if self.whole else idle, 0)
+        turn = 0
+        if self._leaving() or self.paused or (self.pipeline and self.pipeline.backed_up()):
+            free = 0
+        elif self.pipeline and not free and self.pipeline.prefetch_at(self.waiting, now) <= now:
+            turn = self.pipeline.turn
+        loaded = sorted(set().union(*(slot.loaded for slot in self.slots)) - {None, ""})[:MOST_ITEMS]
+        return free, loaded, self.granted, turn
 
     # The end.
 
@@ -2383,6 +2774,8 @@ class _Supervisor:
         if not self.link.closed:
             self._read(self.link, lambda verb, *rest: log.log(*rest) if verb == "log" else None)
             self.link.close()
+        if self.pipeline:
+            self.pipeline.close()
         self.spool.close()
         log.info("worker %s stopped", self.w.worker_id)
 
@@ -2449,13 +2842,15 @@ class Worker:
     cleanup_s: how long it may then take to clean up, before its process is killed.
     spool: a directory for results that are not delivered yet (default: in the system's temporary one).
     idle_s: run() returns when there was no work for so long, for a worker that is woken when there is some; None: never.
+    pipeline: prefetch inputs and upload outputs while the model runs. Your function must not rely on an output being stored when
+    upload_output() returns. A bridge ignores it.
 
     fitness and setup are functions or "module:function", as the handler is.
     """
 
     def __init__(self, endpoints, token, worker_id=None, presets=(), slots=None, wait_s=30, grace_s=0.0, ca=None, fitness=None,
                  setup=None, stall_s=None, cancel_s=0.5, spool=None, gpu=None, vram_mb=None, idle_s=None, reads=(),
-                 max_megapixels=None, cleanup_s=CLEANUP_S):
+                 max_megapixels=None, cleanup_s=CLEANUP_S, pipeline=False):
         self.nodes = Nodes(endpoints, token, ca)
         self.endpoints, self.token, self.ca = list(endpoints), token, ca
         self.worker_id = worker_id or "%s-%d" % (socket.gethostname(), os.getpid())
@@ -2465,7 +2860,7 @@ class Worker:
         self.spool, self.gpu, self.vram_mb, self.idle_s = spool, gpu, vram_mb, idle_s
         self.reads, self.max_megapixels = list(reads), max_megapixels
         self.draining = threading.Event()  # asks for no more work
-        self.cleanup_s = cleanup_s
+        self.cleanup_s, self.pipeline = cleanup_s, pipeline
         self._whole_jobs = False  # remembers that run() chose the slots of a bridge
         self._bell, self._ring = socket.socketpair()  # Windows can wait for sockets, but not for os.pipe()
         self._ring.setblocking(False)
@@ -2521,6 +2916,8 @@ def main(argv=None):
     parser.add_argument("--max-megapixels", type=int, choices=(64, 128), help="leave larger images to other workers")
     parser.add_argument("--slots", type=int, help="concurrent items, each in its own process and model (default: 1); "
                         "with --bridge, items per message (default: the whole job)")
+    parser.add_argument("--pipeline", action="store_true",
+                        help="prefetch inputs and upload outputs in the background while the model runs")
     parser.add_argument("--grace", type=float, default=0.0, help="seconds that running items get to finish after SIGTERM")
     parser.add_argument("--stall", type=float, help="seconds without progress after which an item counts as stuck")
     parser.add_argument("--cancel-grace", type=float, default=0.5,
@@ -2528,7 +2925,7 @@ def main(argv=None):
     parser.add_argument("--cleanup", type=float, default=CLEANUP_S,
                         help="seconds that it then gets to clean up before its process is killed (default: %(default)g)")
     parser.add_argument("--idle", type=float, help="exit after this many seconds without work (default: never)")
-    parser.add_argument("--spool", metavar="DIR", help="directory for results that are not yet delivered")
+    parser.add_argument("--spool", metavar="DIR", help="directory for results that are not yet delivered, and for the files of --pipeline")
     parser.add_argument("--gpu", help="GPU name to report (default: from nvidia-smi)")
     parser.add_argument("--vram-mb", type=int)
     parser.add_argument("--ca", help="PEM file with the CA that signed the nodes' HTTPS certificates")
@@ -2543,7 +2940,8 @@ def main(argv=None):
     worker = Worker(args.endpoints.split(","), args.token, args.worker_id, [p for p in args.presets.split(",") if p], args.slots,
                     grace_s=args.grace, ca=args.ca, fitness=args.fitness, setup=args.setup, stall_s=args.stall,
                     cancel_s=args.cancel_grace, spool=args.spool, gpu=args.gpu, vram_mb=args.vram_mb, idle_s=args.idle,
-                    reads=[r for r in args.reads.split(",") if r], max_megapixels=args.max_megapixels, cleanup_s=args.cleanup)
+                    reads=[r for r in args.reads.split(",") if r], max_megapixels=args.max_megapixels, cleanup_s=args.cleanup,
+                    pipeline=args.pipeline)
     try:
         worker.run(bridge(args.handler) if args.bridge else args.handler)
     except Refused as refused:
