@@ -892,9 +892,10 @@ func (d *driver) silence() {
 	}
 	var want LeasesExpired
 	do(d, c, func() Code {
+		blamed := map[string]bool{}
 		for _, s := range c.Leases {
 			if c.Term == d.term {
-				want.Ended += d.model.silence(s)
+				want.Ended += d.model.silence(s, blamed)
 			}
 		}
 		return ""

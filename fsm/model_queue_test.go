@@ -242,7 +242,8 @@ func (m *model) release(c Release) (a Released, code Code) {
 
 // silence: a lost lease costs 1, 20, 40 s; one that used its budget up is a
 // timeout; an unconfirmed grant costs nothing, but the third in a row is lost.
-func (m *model) silence(s Silence) int {
+// Confirmed leases of a worker that expire together are one fault.
+func (m *model) silence(s Silence, blamed map[string]bool) int {
 	l := m.leases[s.Fence]
 	if l == nil || l.ended != "" {
 		return 0
@@ -251,11 +252,13 @@ func (m *model) silence(s Silence) int {
 	if s.Overran {
 		cause = Timeout
 	}
-	m.lose(l, cause, s.Confirmed || s.Overran)
+	heard := s.Confirmed || s.Overran
+	m.lose(l, cause, heard, !heard || !blamed[l.worker])
+	blamed[l.worker] = blamed[l.worker] || heard
 	return 1
 }
 
-func (m *model) lose(l *modelLease, cause Cause, heard bool) {
+func (m *model) lose(l *modelLease, cause Cause, heard, blame bool) {
 	lost := heard
 	for _, it := range m.held(l) {
 		if it.unconfirmed++; !heard && it.unconfirmed < 3 {
@@ -269,6 +272,8 @@ func (m *model) lose(l *modelLease, cause Cause, heard bool) {
 	m.settle(l.job)
 	if lost {
 		m.workers[l.worker].lost++
+	}
+	if lost && blame {
 		m.fault(l.worker, cause, l.job.preset)
 	}
 }
@@ -1041,7 +1046,7 @@ func (m *model) openSession(c OpenSession) (gave int, code Code) {
 		for _, fence := range m.fences() {
 			if l := m.leases[fence]; l.worker == w.id && l.ended == "" {
 				gave += len(m.held(l))
-				m.lose(l, Lost, false)
+				m.lose(l, Lost, false, true)
 			}
 		}
 		clear(w.missing)

@@ -375,6 +375,7 @@ func (c ExpireLeases) apply(tx *Tx) (LeasesExpired, error) {
 	if c.Term != tx.term {
 		return a, nil // a deposed leader's word
 	}
+	blamed := map[string]bool{}
 	for _, s := range c.Leases {
 		l, ok := leases.Get(tx, store.Uint(s.Fence))
 		if !ok || l.Ended != "" {
@@ -383,9 +384,9 @@ func (c ExpireLeases) apply(tx *Tx) (LeasesExpired, error) {
 		a.Ended++
 		switch {
 		case s.Overran:
-			loseLease(tx, l, Timeout, tx.text("it took longer than its budget"))
+			loseLease(tx, l, Timeout, tx.text("it took longer than its budget"), blamed)
 		case s.Confirmed:
-			loseLease(tx, l, Lost, tx.text("lease lost"))
+			loseLease(tx, l, Lost, tx.text("lease lost"), blamed)
 		default:
 			unconfirm(tx, l)
 		}
@@ -393,16 +394,25 @@ func (c ExpireLeases) apply(tx *Tx) (LeasesExpired, error) {
 	return a, nil
 }
 
-// loseLease takes every item of a lease back as a failure of its worker.
-func loseLease(tx *Tx, l LeaseRow, cause Cause, what Text) {
+// levelOneFaultPerExpiry is the feature level from which leases of a worker that expire together
+// count as one fault. Below it, one crash quarantines a worker that held three leases.
+const levelOneFaultPerExpiry = 12
+
+// loseLease takes every item of a lease back as a failure of its worker. blamed has the workers
+// against which this command has already counted a fault.
+func loseLease(tx *Tx, l LeaseRow, cause Cause, what Text, blamed map[string]bool) {
 	tx.through = l.Worker
 	tx.say(note{Kind: noteLost, Of: l.Job, Who: l.Worker, Num: l.Fence, Count: len(l.Held), Text: what})
 	f := failure{cause: cause, worker: l.Worker, what: what, excused: excusedByFullStore(tx, l.Fence, cause)}
 	j := revokeLease(tx, l, f)
-	if !f.excused {
-		missed(tx, l.Worker)
+	if f.excused {
+		return
 	}
-	f.blameWorker(tx, j.Preset)
+	missed(tx, l.Worker)
+	if !blamed[l.Worker] || tx.level() < levelOneFaultPerExpiry {
+		f.blameWorker(tx, j.Preset)
+	}
+	blamed[l.Worker] = true
 }
 
 // revokeLease sets back every item that a lease holds, and ends it.
