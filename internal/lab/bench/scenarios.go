@@ -158,12 +158,12 @@ func callingBack(items int) scenario {
 type Grants struct {
 	Speed
 	Stocked
-	Next bool `help:"Request the next lease with each report, so that an item needs one call. The other systems still need two."`
+	Next bool `default:"true" help:"Request the next lease with each report, as the SDKs do. With --next=false an item needs two calls, as in the other systems."`
 }
 
 // Help says what is measured.
 func (*Grants) Help() string {
-	return speedHelp(`Workers lease one item at a time and report it as done, each worker through its own node. An item needs two calls.`, "grants",
+	return speedHelp(`Workers lease one item at a time and report it as done, each worker through its own node. Each report requests the next lease.`, "grants",
 		"nats: fetch and acknowledge on a JetStream work queue with three replicas and sync_interval always\n"+
 			"  postgres: the same calls to a server on PostgreSQL, with SKIP LOCKED, each synced on a majority")
 }
