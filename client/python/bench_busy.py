@@ -180,7 +180,8 @@ def running(command: list[str], **options: Any) -> Iterator[subprocess.Popen[byt
 
 def free_ports(count: int) -> list[int]:
     with contextlib.ExitStack() as sockets:
-        return [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+        ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+    return ports
 
 
 def is_ready(port: int) -> bool:
@@ -201,8 +202,8 @@ def wait_until(condition: Callable[[], bool]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--stoker", required=True, type=os.path.abspath, help="path of the stoker binary")
-    parser.add_argument("--baseline", type=os.path.abspath,
+    parser.add_argument("--stoker", required=True, type=Path, help="path of the stoker binary")
+    parser.add_argument("--baseline", type=Path,
                         help="stoker_worker.py to compare with (default: this SDK without --pipeline)")
     parser.add_argument("--rounds", type=int, default=3, help="pairs of runs (default: %(default)s)")
     parser.add_argument("--items", type=int, default=30, help="measured jobs per run (default: %(default)s)")
@@ -210,12 +211,12 @@ def main() -> None:
     parser.add_argument("--rtt-ms", type=float, default=20, help="round-trip time to the nodes (default: %(default)s)")
     args = parser.parse_args()
     sdk = str(Path(__file__).resolve().with_name("stoker_worker.py"))
-    workers = {"baseline": [args.baseline or sdk], "pipeline": [sdk, "--pipeline"]}
+    workers = {"baseline": [os.path.abspath(args.baseline or sdk)], "pipeline": [sdk, "--pipeline"]}
     shares: dict[str, list[float]] = {name: [] for name in workers}
     with contextlib.ExitStack() as cleanup:
         directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="stoker-busy-")))
         (directory / "handler.py").write_text(HANDLER)
-        cluster = Cluster(args.stoker, directory, cleanup)
+        cluster = Cluster(os.path.abspath(args.stoker), directory, cleanup)
         endpoints = [DelayingProxy(port, args.rtt_ms / 1000).url for port in cluster.ports]
         for number in range(1, args.rounds + 1):
             for name, worker in workers.items():
