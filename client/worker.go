@@ -429,7 +429,7 @@ func (s *shift) hold(life context.Context, l *lease) ([]*Item, []context.Context
 	l.log.Info("lease acquired", "items", len(l.grant.Items), "attempt", l.grant.Attempt)
 	items, contexts := l.begin(life, slices.Contains(s.loaded(), l.grant.Preset), func() { ring(s.keeper.moved) })
 	s.keeper.add(l) // before anything happens that it shall tell
-	l.settle() // a grant of nothing is over at once
+	l.settle()      // a grant of nothing is over at once
 	s.leases.Go(func() {
 		select {
 		case <-l.over:
