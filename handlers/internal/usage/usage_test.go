@@ -2,6 +2,7 @@ package usage_test
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +13,9 @@ import (
 	"github.com/akfldk1028/stoker/handlers/internal/apitest"
 	"github.com/akfldk1028/stoker/node"
 )
+
+// TestMain checks that no test has changed what the state machine reads.
+func TestMain(m *testing.M) { os.Exit(fsm.Intact(m.Run)) }
 
 func sellPack(s *fsm.Settings, _ *handlers.Config) {
 	s.Payments = &fsm.Payments{Products: map[string]fsm.Product{"pack": {Credits: 100}}, Sandbox: true}
