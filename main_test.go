@@ -76,6 +76,7 @@ var subpackages = map[string][]string{
 	"handlers": {
 		httpAPI, httpLimit, httpAuth, httpPresign, httpResource,
 		"handlers/internal/app", "handlers/internal/worker", "handlers/internal/admin", "handlers/internal/dashboard",
+		"handlers/internal/tryit",
 		"handlers/internal/usage",
 		"queue", "node", "fsm", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects",
 		"internal/oidc", "internal/payment", "internal/query", "internal/webhook", "internal/wake",
@@ -94,6 +95,10 @@ var subpackages = map[string][]string{
 		httpAPI, httpLimit, httpAuth, httpPresign, httpResource,
 		"queue", "node", "fsm", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects",
 		"internal/oidc", "internal/payment", "internal/query", "internal/webhook", "internal/wake",
+	},
+	"handlers/internal/tryit": {
+		httpAPI, httpAuth, httpPresign, httpResource,
+		"queue", "fsm", "client", "internal/objects",
 	},
 	httpResource: {
 		httpAPI, httpPresign,

@@ -632,6 +632,11 @@ func (d *describer) operation(r api.Route) *openapi3.Operation {
 			Required: len(needed) > 0, Content: openapi3.Content{"application/json": {Schema: schema, Example: d.value(r, r.RequestExample)}},
 		}}
 	}
+	if r.BinaryBody {
+		op.RequestBody = &openapi3.RequestBodyRef{Value: &openapi3.RequestBody{
+			Required: true, Content: openapi3.Content{"application/octet-stream": {Schema: openapi3.NewStringSchema().WithFormat("binary").NewRef()}},
+		}}
+	}
 	d.answer(op, r)
 	for _, status := range refusedWith(r) {
 		op.Responses.Set(strconv.Itoa(status), &openapi3.ResponseRef{Ref: "#/components/responses/" + refusalName(status)})

@@ -56,8 +56,10 @@ func (s *Server) run(c *api.Call, line api.Route) (any, error) {
 	if err := s.rates.CheckUser(c); err != nil {
 		return nil, err
 	}
-	if err := c.ReadBody(); err != nil {
-		return nil, err
+	if !line.BinaryBody {
+		if err := c.ReadBody(); err != nil {
+			return nil, err
+		}
 	}
 	answer, err := line.Handle(c)
 	if err == nil {

@@ -18,7 +18,7 @@ import (
 
 // routes returns the whole API except for the object store and the dashboard's files.
 func (s *Server) routes() []api.Route {
-	return slices.Concat(s.app.Routes(), s.worker.Routes(), s.auth.Routes(), s.admin.Routes(), usage.Routes(s.node.Now), s.nodeRoutes())
+	return slices.Concat(s.app.Routes(), s.worker.Routes(), s.auth.Routes(), s.admin.Routes(), s.tryIt.Routes(), usage.Routes(s.node.Now), s.nodeRoutes())
 }
 
 // router is the table, the objects and the two ways to miss.

@@ -22,6 +22,7 @@ import (
 	"github.com/akfldk1028/stoker/handlers/internal/limit"
 	"github.com/akfldk1028/stoker/handlers/internal/presign"
 	"github.com/akfldk1028/stoker/handlers/internal/resource"
+	"github.com/akfldk1028/stoker/handlers/internal/tryit"
 	"github.com/akfldk1028/stoker/handlers/internal/worker"
 	"github.com/akfldk1028/stoker/internal/archive"
 	"github.com/akfldk1028/stoker/internal/backup/shipper"
@@ -142,6 +143,7 @@ type Server struct {
 	app    *app.Handlers
 	worker *worker.Handlers
 	admin  *admin.Handlers
+	tryIt  *tryit.Handlers
 
 	http   *fasthttp.Server
 	served chan error
@@ -239,6 +241,10 @@ func (s *Server) wire() {
 		Auth: s.auth, Parking: s.parking, URLs: urls, Log: cfg.Log,
 		Timeout: cfg.Timeout,
 	})
+	s.tryIt = &tryit.Handlers{
+		Queue: cfg.Queue, Objects: cfg.Objects, Auth: s.auth, URLs: urls, Records: records,
+		Background: s.work, Transfer: cfg.Transfer,
+	}
 	s.admin = admin.Start(s.work, admin.Config{
 		Node: cfg.Node, Queue: cfg.Queue, Objects: cfg.Objects, Webhooks: cfg.Webhooks,
 		Stripe: cfg.Stripe, RevenueCat: payment.NewRevenueCatClient(cfg.RevenueCatURL), History: cfg.History, Queries: query.NewDesk(),

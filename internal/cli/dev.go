@@ -158,7 +158,9 @@ func (c *devCommand) greet(s *session, cluster *local.Cluster) error {
 	s.printf("  curl -s %s/me -H 'Authorization: Bearer %s'\n", url, user.Token)
 	s.printf("  curl -s %s/jobs -H 'Authorization: Bearer %s' -H 'Content-Type: application/json' -d '{\"preset\":\"interior\",\"item_count\":1}'\n", url, user.Token)
 	s.printf("  curl -s %s/queue/lease -H 'Authorization: Bearer %s' -H 'Content-Type: application/json' -d '{\"worker_id\":\"me\",\"wait_s\":1}' -i\n", url, s.cluster.WorkerToken)
-	s.printf("\nStart a worker with: stoker worker --operator %s\nPress Ctrl-C to stop the cluster. Its data is kept.\n", filepath.Join(c.Data, "operator.toml"))
+	s.printf("\nStart a worker with: stoker worker --operator %s\n", filepath.Join(c.Data, "operator.toml"))
+	s.printf("Run a job from your browser at %s/admin/#/try (log in with the admin_token in the operator file).\n", url)
+	s.printf("Press Ctrl-C to stop the cluster. Its data is kept.\n")
 	return nil
 }
 

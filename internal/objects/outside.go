@@ -226,6 +226,15 @@ func (o *Outside) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 	return body, o.asked(err)
 }
 
+// Put uploads an object of a known size. It does not retry, because it cannot rewind the body.
+func (o *Outside) Put(ctx context.Context, key string, body io.Reader, size int64) error {
+	options := minio.PutObjectOptions{DisableContentSha256: true}
+	if _, err := o.bulk.PutObject(ctx, o.bucket, key, body, size, "", "", options); err != nil {
+		return fsm.Refuse(fsm.Unavailable, "the upload to the external S3 at %s failed (%s); retry the request", o, reason(err))
+	}
+	return nil
+}
+
 // Remove deletes objects.
 func (o *Outside) Remove(ctx context.Context, keys []string) error {
 	return o.each(ctx, len(keys), func(ctx context.Context, i int) error {

@@ -36,6 +36,7 @@ type Spec struct {
 	Waits      bool // for the log, and is one of those whose number is bounded; never an operator's: who sees to it that there is less to do must get in
 	Audited    bool // in the audit log, though it is a look: it shows all there is
 	SignedURL  bool // opens with a signed URL, too, see auth.Authenticator.SignStream
+	BinaryBody bool // the handler streams the request body, which is a file
 	Strict     bool // refuses members that it does not know: a misspelled limit must not be the default one
 }
 

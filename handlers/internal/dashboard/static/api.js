@@ -10,6 +10,9 @@ export function session(s, loggedOut) {
   if (loggedOut) onLoggedOut = loggedOut;
 }
 
+/** @returns {string} the value of X-Stoker-CSRF, for requests that do not use call. */
+export const csrfToken = () => csrf;
+
 // Refused is an answer that is no success.
 export class Refused extends Error {
   constructor(status, error) {

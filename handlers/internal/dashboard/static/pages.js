@@ -8,6 +8,7 @@ import { Queue } from '/admin/queue.js';
 import { SQL } from '/admin/sql.js';
 import { Storage } from '/admin/storage.js';
 import { Tail } from '/admin/tail.js';
+import { Try } from '/admin/try.js';
 import { Usage } from '/admin/usage.js';
 import { User, Users } from '/admin/users.js';
 import { Webhooks } from '/admin/webhooks.js';
@@ -28,6 +29,7 @@ export const groups = {
     { name: 'jobs', key: 'j', View: Jobs, Detail: Job },
     { name: 'queue', key: 'q', View: Queue },
     { name: 'workers', key: 'w', View: Workers },
+    { name: 'try', key: 't', View: Try },
   ],
   business: [
     { name: 'usage', key: 'r', View: Usage },

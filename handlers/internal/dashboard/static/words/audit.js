@@ -36,6 +36,8 @@ const actions = [
   ['Deploy', 'Deploy configuration', '설정 배포', 'POST /admin/settings'],
   ['Rollback', 'Roll back configuration', '설정 롤백', 'POST /admin/settings/rollback'],
   ['POST /admin/settings/check', 'Preview configuration', '설정 미리 보기'],
+  ['IssueTestToken', 'Issue test token', '테스트 토큰 발급', 'POST /admin/test-users'],
+  ['UploadTestInput', 'Upload test input', '테스트 입력 업로드', 'PUT /admin/jobs/{id}/inputs/{position}'],
   ['PutSecret', 'Set secret', '시크릿 설정', 'PUT /admin/secrets/{name}'],
   ['DeleteSecret', 'Delete secret', '시크릿 삭제', 'DELETE /admin/secrets/{name}'],
   ['Rekey', 'Change seal key', '봉인 키 변경', 'POST /admin/rekey'],
