@@ -220,7 +220,7 @@ func TestBrowser_ConfigKeepsEverySetting(t *testing.T) {
 	p.sees("No differences from the active version.")
 	p.deploy(fmt.Sprintf("Nothing changed. Version %d is still active.", before.Version))
 
-	// An error finds its field although a product's ID has dots, and is a prefix of another.
+	// An error finds its field although the product's ID has dots and starts with another ID.
 	p.section("payments")
 	p.fill("payments.products.com.example.pro:monthly.trial_credits", "-1")
 	p.review()
@@ -298,6 +298,8 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 	p.toggle("presets.enlarge.outputs")
 	p.click("presets.enlarge.outputs[0]", ".remove")
 	p.click("presets.interior", ".remove")
+	p.click("presets.seller", ".remove")
+	p.click("presets.seller", "> button") // Undo removal
 
 	p.section("payments")
 	p.addEntry("payments.products", "com.example.studio")
@@ -358,7 +360,7 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 		Inputs: []client.PresetInput{{Name: "style", Per: "job", Min: new(1), Max: new(3)}, {Name: "image", Per: "item"}},
 		Params: map[string]client.Param{"scale": {Type: "integer", Choices: []any{2.0, 4.0}, Default: 2.0, Surcharge: map[string]int64{"4": 2}}},
 	}
-	if !reflect.DeepEqual(got.Presets["enlarge"], wantPreset) || len(got.Presets) != 2 {
+	if !reflect.DeepEqual(got.Presets["enlarge"], wantPreset) || len(got.Presets) != 2 || got.Presets["seller"].Price != 1 {
 		t.Errorf("presets = %+v, want seller and %+v", got.Presets, wantPreset)
 	}
 	wantPlan := got.Plans["pro"]

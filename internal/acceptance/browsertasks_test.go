@@ -129,12 +129,12 @@ func TestBrowser_SupportTasks(t *testing.T) {
 			eventually(t, "it is out", func() bool { return account().Revoked })
 		}},
 		{"see who changed a price", 1, 0, func() {
-			h.click("Configuration")
+			h.click("System") // opens Configuration
 			h.sees("presets.seller.price: 1 → 4")
 			h.sees("first admin")
 		}},
 		{"roll a deploy back", 3, 0, func() {
-			h.click("Configuration")
+			h.click("System") // opens Configuration
 			h.click("Roll back to 1")
 			h.sees("+ presets.seller.price = 1")
 			h.click("Roll back to 1")

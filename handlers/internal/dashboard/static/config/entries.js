@@ -83,6 +83,18 @@ function Entry({ node, path, title, Body, children: buttons }) {
   `;
 }
 
+// RemovedEntry stays in the place of a deployed entry until the next deploy.
+function RemovedEntry({ path }) {
+  const editor = useEditor();
+  const restore = () => editor.set(path, getIn(editor.base.settings, path));
+  return html`
+    <li class="config-entry config-removed" data-key=${keyOf(path)}>
+      <del>${path.at(-1)}</del>
+      <button type="button" class="link" onClick=${restore}>${t('config.restore')}</button>
+    </li>
+  `;
+}
+
 const EntryList = ({ entries }) =>
   entries.length > 0
     ? html`
@@ -168,8 +180,13 @@ export function NamedEntries({
 }) {
   const editor = useEditor();
   const names = Object.keys(getIn(editor.settings, path) ?? {}).sort();
-  const entries = names.map((name) => {
+  const deployed = Object.keys(getIn(editor.base.settings, path) ?? {});
+  const entries = [...new Set([...names, ...deployed])].sort().map((name) => {
     const at = [...path, name];
+    if (getIn(editor.settings, at) === undefined)
+      return html`
+        <${RemovedEntry} key=${name} path=${at} />
+      `;
     const isRequired = keyOf(at) === 'plans.free';
     return html`
       <${Entry} key=${name} node=${node} path=${at} title=${name} Body=${Body}>

@@ -11,7 +11,7 @@ import { localized } from '/admin/config/tree.js';
 
 const customEditors = { 'presets.NAME.params.NAME': Parameter, 'presets.NAME.inputs.[]': Input };
 
-// What a table or list starts with when it is switched on. A preset's files start as its implicit ones.
+// The initial value of a table or list that is switched on. A preset starts with its implicit files.
 const whenEnabled = {
   cors: { origins: [] },
   'plans.NAME.allowance': { every: '1d' },
@@ -37,10 +37,13 @@ function Members({ node, path }) {
   const fields = node.children.filter((child) => child.children.length === 0);
   const isList = (child) => child.type === 'list of strings';
   const groups = node.children.filter((child) => child.children.length > 0);
-  const collectionsFirst = (a, b) => (a.type !== 'map') - (b.type !== 'map');
+  const isMap = (child) => child.type === 'map';
+  const maps = groups.filter(isMap).map(show(Group));
+  const mapsLead = node.key === 'payments'; // the products matter more than the options
   return html`
-    ${grid(fields.filter((child) => !isList(child)))} ${grid(fields.filter(isList))}
-    ${groups.sort(collectionsFirst).map(show(Group))}
+    ${mapsLead && maps} ${grid(fields.filter((child) => !isList(child)))}
+    ${grid(fields.filter(isList))} ${!mapsLead && maps}
+    ${groups.filter((child) => !isMap(child)).map(show(Group))}
   `;
 }
 

@@ -1,5 +1,5 @@
 // The deployed versions, each with its changes and a rollback.
-import { html, useRef } from '/admin/lib/preact-htm.js';
+import { html, useRef, useState } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { t } from '/admin/words.js';
 import { Act, Failure, Long, Table, When, query, usePages, usePoll } from '/admin/parts.js';
@@ -11,10 +11,30 @@ function Changes({ version }) {
   const load = async () =>
     version > 1 ? compare(...(await Promise.all([version - 1, version].map(settingsOf)))) : [];
   const { value, error } = usePoll(load, 0, [version]);
-  const describe = (c) => `${keyOf(c.path)}: ${c.before ?? '–'} → ${c.after ?? '–'}`;
+  const [showsAll, setShowsAll] = useState(false);
+  const changes = value ?? [];
+  const shown = showsAll ? changes : changes.slice(0, 3);
+  const line = (c) => html`
+    <span>${`${keyOf(c.path)}: ${c.before ?? '–'} → ${c.after ?? '–'}`}</span>
+  `;
   return html`
     <${Failure} error=${error} />
-    <${Long} text=${(value ?? []).map(describe).join('; ')} />
+    ${
+      changes.length > 0 &&
+      html`
+        <span class="long config-history">
+          ${shown.map(line)}
+          ${
+            shown.length < changes.length &&
+            html`
+              <button class="link" onClick=${() => setShowsAll(true)}>
+                ${`${t('whole')} (${changes.length})`}
+              </button>
+            `
+          }
+        </span>
+      `
+    }
   `;
 }
 

@@ -48,6 +48,7 @@ addWords(
     'config.overview': 'Overview and history',
     'config.queued': 'Queued items of the changed presets: {count}.',
     'config.remove': 'Remove {name}',
+    'config.restore': 'Undo removal',
     'config.review': 'Review changes',
     'config.rollback': 'Roll back to',
     'config.rollback.ask':
@@ -115,6 +116,7 @@ addWords(
     'config.overview': '개요와 배포 기록',
     'config.queued': '변경되는 프리셋의 대기 중인 항목: {count}개.',
     'config.remove': '{name} 삭제',
+    'config.restore': '삭제 취소',
     'config.review': '변경 사항 검토',
     'config.rollback': '롤백:',
     'config.rollback.ask': '이 버전의 설정을 새 버전으로 모든 노드에 배포합니다.',
