@@ -247,9 +247,10 @@ type UserLine struct {
 	CreatedAt      time.Time `json:"created_at"`
 	Away           string    `json:"away"`            // The state of a move between cells: leaving, left or arriving.
 	State          string    `json:"state,omitempty"` // One of merged, deleting or deleted.
+	Email          string    `json:"email,omitempty"` // The address of a linked identity or from an import.
 }
 
-// UserPage is a stretch of the users, by id. It may be short, or empty, and still have a Next.
+// UserPage is one page of users. It may be short, or empty, and still have a Next.
 type UserPage struct {
 	Users []UserLine `json:"users"`
 	Next  string     `json:"next_cursor"`
@@ -261,12 +262,16 @@ type UserQuery struct {
 	MinCredits int64
 	Cursor     string // a page's Next
 	Search     string // a part of an id or, with an @, of an e-mail address
+
+	Prefix string // the start of an ID or email address; unlike Search, it uses indexes
+	Sort   string // id (the default), created_at or credits
+	Order  string // asc or desc
 }
 
 // Users lists users.
 func (o *Operator) Users(ctx context.Context, q UserQuery) (UserPage, error) {
 	return get[UserPage](ctx, o, "/admin/users", "plan", q.Plan, "search", q.Search, "cursor", q.Cursor,
-		"min_credits", valueIf(q.MinCredits != 0, q.MinCredits))
+		"min_credits", valueIf(q.MinCredits != 0, q.MinCredits), "prefix", q.Prefix, "sort", q.Sort, "order", q.Order)
 }
 
 // Ledger reads a page of a user's ledger, newest first.
@@ -361,3 +366,25 @@ func (o *Operator) PingWebhook(ctx context.Context, webhook string) (Ping, error
 }
 
 func webhookPath(name string) string { return "/admin/webhooks/" + url.PathEscape(name) }
+
+// UserTotals counts the users of a cluster.
+type UserTotals struct {
+	Users   int64       `json:"users"`   // Excludes merged, deleted and moved users. Includes those whose deletion is pending.
+	Credits int64       `json:"credits"` // The sum of their balances.
+	Plans   []PlanTotal `json:"plans"`   // The same users by plan, ordered by name.
+	Merged  int64       `json:"merged"`  // Users who were merged into another account.
+	Deleted int64       `json:"deleted"`
+	Moved   int64       `json:"moved"` // Users who live in another cell.
+}
+
+// PlanTotal counts the users on one plan.
+type PlanTotal struct {
+	Plan    string `json:"plan"`
+	Users   int64  `json:"users"`
+	Credits int64  `json:"credits"`
+}
+
+// UserTotals returns the number of users and their credits.
+func (o *Operator) UserTotals(ctx context.Context) (UserTotals, error) {
+	return get[UserTotals](ctx, o, "/admin/totals/users")
+}

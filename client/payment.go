@@ -81,6 +81,8 @@ type Payment struct {
 	Subscription string `json:"subscription,omitempty"` // The provider's ID for the payment's subscription.
 	Sandbox      bool   `json:"sandbox,omitzero"`       // True for a payment in a test environment.
 	Dismissed    bool   `json:"dismissed,omitzero"`     // True if an operator has marked the problem as handled.
+
+	Status string `json:"status,omitempty"` // One of open, disputed, refunded, credited and dismissed.
 }
 
 // ProviderEvent is one that is not understood, and kept to be seen.
@@ -97,6 +99,36 @@ type PaymentPage struct {
 	Payments []Payment       `json:"payments"`
 	Unread   []ProviderEvent `json:"unread"` // Provider events that could not be interpreted. Returned only with open=true.
 	Next     string          `json:"next_cursor"`
+}
+
+// PaymentTotals counts all payments of a cluster.
+type PaymentTotals struct {
+	Payments   int64            `json:"payments"`   // Includes sandbox payments.
+	Sandbox    int64            `json:"sandbox"`    // Payments in a test environment.
+	Statuses   map[string]int64 `json:"statuses"`   // The number of payments by status. Includes sandbox payments.
+	Currencies []CurrencyTotal  `json:"currencies"` // Excludes sandbox payments and those without a price. Ordered by currency.
+}
+
+// CurrencyTotal sums the payments in one currency.
+type CurrencyTotal struct {
+	Currency          string `json:"currency"`
+	Payments          int64  `json:"payments"`
+	PriceHundredths   int64  `json:"price_hundredths"`   // The sum of the prices, in hundredths of the currency.
+	RevenueHundredths int64  `json:"revenue_hundredths"` // The same sum minus refunds and disputes.
+}
+
+// PaymentQuery selects and sorts payments. Zero fields select all payments, newest first.
+type PaymentQuery struct {
+	User         string
+	Provider     string
+	Status       string // open, credited, refunded, disputed or dismissed
+	Open         bool   // like the status open, but also returns unrecognized events and ignores User
+	Search       string // the start of a payment ID, subscription ID, user ID or email address
+	Since, Until time.Time
+	Sort         string // created_at or amount
+	Order        string // asc or desc
+	Cursor       string // the previous page's Next
+	Limit        int
 }
 
 // PaymentMend says whose a payment is, or for what; empty: as it is, and it is tried again.
@@ -134,6 +166,20 @@ func (a *App) Checkout(ctx context.Context, r CheckoutRequest) (Checkout, error)
 // Payments lists payments newest first: of a user, or of all with ""; open: those that are not booked, with what was not understood.
 func (o *Operator) Payments(ctx context.Context, user string, open bool, cursor string, limit int) (PaymentPage, error) {
 	return get[PaymentPage](ctx, o, "/admin/payments", "user", user, "cursor", cursor, "open", valueIf(open, true), "limit", valueIf(limit > 0, limit))
+}
+
+// PaymentTotals returns the number of payments and their sums by currency.
+func (o *Operator) PaymentTotals(ctx context.Context) (PaymentTotals, error) {
+	return get[PaymentTotals](ctx, o, "/admin/totals/payments")
+}
+
+// FindPayments returns one page of payments. A page can be short or empty and still have a Next.
+func (o *Operator) FindPayments(ctx context.Context, q PaymentQuery) (PaymentPage, error) {
+	return get[PaymentPage](ctx, o, "/admin/payments",
+		"user", q.User, "provider", q.Provider, "status", q.Status, "open", valueIf(q.Open, true), "search", q.Search,
+		"since", valueIf(!q.Since.IsZero(), q.Since.UTC().Format(time.RFC3339Nano)),
+		"until", valueIf(!q.Until.IsZero(), q.Until.UTC().Format(time.RFC3339Nano)),
+		"sort", q.Sort, "order", q.Order, "cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit))
 }
 
 // MendPayment books a payment that could not be booked.

@@ -21,6 +21,8 @@ type Subscription struct {
 	EndsAt      *time.Time `json:"ends_at"`      // The end of the current period. Null for a lifetime purchase.
 	NextProduct string     `json:"next_product"` // The product that the subscriber has chosen for the next period.
 	Sandbox     bool       `json:"sandbox"`      // True for a purchase in a test environment.
+
+	URL string `json:"url,omitempty"` // A link to the subscription in the provider's dashboard. Only operators get it.
 }
 
 // SubscriptionList is the subscriptions of one account.

@@ -80,13 +80,7 @@ var (
 
 // emailKey folds the case of ASCII alone, since Unicode's tables differ between builds.
 func emailKey(provider, email string) store.Key {
-	text := []byte(provider + " " + email)
-	for i, c := range text {
-		if 'A' <= c && c <= 'Z' {
-			text[i] += 'a' - 'A'
-		}
-	}
-	return store.Str(string(text))
+	return store.Str(lowerASCII(provider + " " + email))
 }
 
 func (i Identity) key() store.Key { return store.Str(i.Issuer).Str(i.Subject) }

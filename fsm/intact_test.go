@@ -287,6 +287,7 @@ func argumentsOf(v *View) map[string][]any {
 		"Account": {"alias"}, "Caller": {"alias"}, "Aliases": {"u1"}, "SameAccount": {"alias", "u1"}, "Links": {"u1"}, "KnowsIdentity": {ann}, "JobIDs": {"u1"},
 		"DailyUsage": days, "PresetUsage": days, "Revenue": days, "Subscribers": days, "ActiveUsers": days, "DailyActiveUsers": days,
 
+		"ListUsers": {UserQuery{Limit: 2}}, "ListPayments": {PaymentQuery{Limit: 2}}, "Emails": {user},
 		"Subscriptions": {"u1"}, "PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
 		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},
 		"Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},

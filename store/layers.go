@@ -59,6 +59,7 @@ func (c section) release() {
 
 // find returns the row at k, or nil.
 func (c section) find(k Key) []byte {
+	countRead()
 	if val, ok := c.live.get(k); ok {
 		return val
 	}
@@ -133,6 +134,7 @@ func (c section) scan(in interval, backward bool, yield func(Key, []byte) bool) 
 		if !runs[first].ok || backward && key < in.lo || !backward && in.endsBefore(key) {
 			return
 		}
+		countRead()
 		if runs[first].file != nil { // of a row that an overlay hides nothing is copied or checked
 			key, val = Key(strings.Clone(string(key))), unseal(file.key, file.val)
 		}

@@ -29,7 +29,7 @@ func (b *browser) booksPayment(c *cluster, u *user) {
 	b.visits("payments")
 	b.sees(`product "pack" is not configured`)
 	b.presses("Apply payment", true)
-	b.sees("4711")
+	b.sees("4,711")
 	b.visits("users/" + u.id)
 	b.sees(fmt.Sprint("Merged into this user: ", alias.id))
 	b.do("to the payment", chromedp.Click(chromedp.CSS(`main a[href^="#/payments"]`)))

@@ -13,6 +13,7 @@ import (
 // paymentsCommand is `stoker payments`.
 type paymentsCommand struct {
 	List      paymentsList      `cmd:"" default:"withargs" help:"List payments, newest first (default command)."`
+	Totals    paymentsTotals    `cmd:"" help:"Count all payments and sum them by currency."`
 	Mend      paymentsMend      `cmd:"" help:"Retry an unrecorded payment, optionally assigning its user or product."`
 	Dismiss   paymentsDismiss   `cmd:"" help:"Mark an unrecorded payment as handled, so that it is no longer reported."`
 	Reconcile paymentsReconcile `cmd:"" help:"Fetch recent purchases from Stripe and RevenueCat, and record missing ones."`
@@ -23,6 +24,7 @@ func (*paymentsCommand) Help() string {
 	return `Products are configured in the [payments] table of stoker.app.toml and applied with "stoker deploy". See docs/guides/payments.md.
 
   stoker payments --open                      # list unrecorded payments
+  stoker payments --since 30d --sort amount   # list the largest recent payments
   stoker payments mend stripe pi_1 --user u_1
   stoker payments reconcile --since 7d`
 }
@@ -33,7 +35,17 @@ type paymentsList struct {
 	Open   bool   `help:"List only unrecorded payments and unrecognized events."`
 	Cursor string `metavar:"CURSOR" help:"Continue from the cursor that an earlier list printed."`
 	Limit  int    `default:"50" help:"Maximum number of payments to list, up to 50."`
+
+	Provider string `help:"Filter by provider: stripe or revenuecat."`
+	Status   string `help:"Filter by status: open, credited, refunded, disputed or dismissed."`
+	Search   string `metavar:"TEXT" help:"Filter by the start of the payment ID, subscription ID, user ID or email address."`
+	Since    string `metavar:"TIME" help:"List payments from this time on, such as 7d or 2026-01-02T15:04:05Z."`
+	Until    string `metavar:"TIME" help:"List payments before this time."`
+	Sort     string `metavar:"COLUMN" help:"Sort by created_at (the default) or amount."`
+	Order    string `help:"Sort order: asc or desc (the default)."`
 }
+
+type paymentsTotals struct{ viewFlags }
 
 type paymentsMend struct {
 	viewFlags
@@ -59,8 +71,40 @@ type paymentsDismiss struct {
 
 // Run lists.
 func (c *paymentsList) Run(s *session) error {
-	page, err := s.Payments(s.soon(), c.User, c.Open, c.Cursor, c.Limit)
-	return s.answer(page, err, func() { show.Payments(s.out, page, c.Open, s.now()) })
+	q := client.PaymentQuery{
+		User: c.User, Open: c.Open, Provider: c.Provider, Status: c.Status, Search: c.Search,
+		Sort: c.Sort, Order: c.Order, Cursor: c.Cursor, Limit: c.Limit,
+	}
+	var err error
+	if c.Since != "" {
+		if q.Since, err = sinceOf(c.Since, s.now()); err != nil {
+			return err
+		}
+	}
+	if c.Until != "" {
+		if q.Until, err = sinceOf(c.Until, s.now()); err != nil {
+			return fmt.Errorf("--until %q: must be a duration such as 24h or 7d, or a time such as 2026-01-02T15:04:05Z", c.Until)
+		}
+	}
+	page, err := s.FindPayments(s.soon(), q)
+	for err == nil && len(page.Payments) == 0 && len(page.Unread) == 0 && page.Next != "" { // the scan limit ended the page
+		q.Cursor = page.Next
+		page, err = s.FindPayments(s.soon(), q)
+	}
+	return s.answer(page, err, func() {
+		filtered := c.Provider+c.Status+c.Search+c.Since+c.Until != ""
+		if filtered && len(page.Payments)+len(page.Unread) == 0 {
+			show.Say(s.out, "No matching payments.")
+			return
+		}
+		show.Payments(s.out, page, c.Open, s.now())
+	})
+}
+
+// Run prints the totals.
+func (c *paymentsTotals) Run(s *session) error {
+	totals, err := s.PaymentTotals(s.soon())
+	return s.answer(totals, err, func() { show.PaymentTotals(s.out, totals) })
 }
 
 // Run books one.

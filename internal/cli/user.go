@@ -26,7 +26,8 @@ type userCommand struct {
 	Export  userExport  `cmd:"" help:"Export all data of a user, including images, to a ZIP file."`
 	Delete  userDelete  `cmd:"" help:"Delete a user's account, after the grace period or immediately."`
 	Move    userMove    `cmd:"" help:"Move a user to another cell, including credits, ledger, rules, jobs and images."`
-	List    userList    `cmd:"" help:"List users, ordered by ID."`
+	List    userList    `cmd:"" help:"List users, ordered by ID, sign-up date or credits."`
+	Totals  userTotals  `cmd:"" help:"Count users and their credits, by plan."`
 	Ledger  userLedger  `cmd:"" help:"Show a user's ledger, newest entry first."`
 }
 
@@ -127,6 +128,9 @@ type userList struct {
 	operatorFlags
 	Plan       string `help:"Filter by plan."`
 	Search     string `metavar:"TEXT" help:"Filter by text in the user ID, or in the email address if the text contains @."`
+	Prefix     string `metavar:"TEXT" help:"Filter by the start of the user ID or email address. Faster than --search."`
+	Sort       string `metavar:"COLUMN" help:"Sort by id (the default), created_at or credits."`
+	Order      string `help:"Sort order: asc or desc. The default is asc for id and desc for other columns."`
 	MinCredits int64  `metavar:"N" help:"List only users with at least N credits."`
 	Limit      int    `default:"100" help:"Maximum number of users to list, or 0 for all."`
 	JSON       bool   `name:"json" help:"Print one JSON object per user."`
@@ -136,7 +140,16 @@ type userList struct {
 func (*userList) Help() string {
 	return `  stoker user list
   stoker user list --plan pro --min-credits 1000
+  stoker user list --sort credits --limit 10
   stoker user list --limit 0 --json | jq -r .user_id`
+}
+
+type userTotals struct{ viewFlags }
+
+// Run prints the totals.
+func (c *userTotals) Run(s *session) error {
+	totals, err := s.UserTotals(s.soon())
+	return s.answer(totals, err, func() { show.UserTotals(s.out, totals) })
 }
 
 type userLedger struct {
@@ -154,7 +167,9 @@ func (*userLedger) Help() string {
 // Run lists.
 func (c *userList) Run(s *session) error {
 	all, more, err := gather(c.Limit, func(cursor string) ([]client.UserLine, string, error) {
-		page, err := s.Users(s.soon(), client.UserQuery{Plan: c.Plan, Search: c.Search, MinCredits: c.MinCredits, Cursor: cursor})
+		page, err := s.Users(s.soon(), client.UserQuery{
+			Plan: c.Plan, Search: c.Search, Prefix: c.Prefix, MinCredits: c.MinCredits, Sort: c.Sort, Order: c.Order, Cursor: cursor,
+		})
 		return page.Users, page.Next, err
 	})
 	if err == nil && c.JSON {

@@ -3,8 +3,6 @@ package query
 import (
 	"cmp"
 	"iter"
-	"strconv"
-	"strings"
 
 	"github.com/akfldk1028/stoker/fsm"
 )
@@ -18,29 +16,17 @@ var payments = spec[fsm.Payment]{
 		maybe("subscription_id", "", func(p fsm.Payment) string { return cmp.Or(p.Detail, &fsm.PaymentDetail{}).Subscription }),
 		maybe("product", "One of the products on the payment.", func(p fsm.Payment) string { return p.Product }),
 		maybe("price", "The amount and currency, such as 4.99 EUR.", func(p fsm.Payment) string { return p.Money }),
-		maybe("currency", "", func(p fsm.Payment) string {
-			_, currency, _ := strings.Cut(p.Money, " ")
-			return currency
-		}),
-		number("revenue_hundredths", "The price minus refunds and disputes, in hundredths of the currency. 0 for a sandbox payment.", revenueOf),
+		maybe("currency", "", fsm.Payment.Currency),
+		number("revenue_hundredths", "The price minus refunds and disputes, in hundredths of the currency. 0 for a sandbox payment.", fsm.Payment.RevenueHundredths),
 		number("credits", "Credits before refunds. Negative for a downgrade.", func(p fsm.Payment) int64 { return p.Worth }),
 		number("taken_back", "Credits reversed by refunds and disputes.", func(p fsm.Payment) int64 { return p.Back }),
 		flag("sandbox", "1 for a payment in a store's sandbox or in Stripe's test mode.", fsm.Payment.Sandbox),
 		maybe("problem", "Why the payment is not credited in full.", func(p fsm.Payment) string { return p.Problem.String() }),
 		text("revenue_day", "The UTC date on which it counts in usage_revenue.", func(p fsm.Payment) string { return p.RevenueDay().String() }),
 		moment("created_at", "When its first event arrived.", func(p fsm.Payment) int64 { return p.At }),
+		text("status", "open, disputed, refunded, credited or dismissed.", func(p fsm.Payment) string { return string(p.Status()) }),
 	},
 	all: func(v *fsm.View) iter.Seq[fsm.Payment] { return v.Payments("", false, nil) },
-}
-
-func revenueOf(p fsm.Payment) int64 {
-	amount, _, _ := strings.Cut(p.Money, " ")
-	price, err := strconv.ParseFloat(amount, 64)
-	if err != nil || p.Sandbox() {
-		return 0
-	}
-	kept := float64(max(fsm.Whole-p.Refunded-p.Disputed, 0)) / fsm.Whole
-	return int64(price*100*kept + 0.5)
 }
 
 var subscriptions = spec[fsm.Subscription]{

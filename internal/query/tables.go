@@ -85,6 +85,7 @@ var users = spec[fsm.User]{
 		maybe("away", "State of a move between cells: leaving, left or arriving. NULL for a user of this cell.", func(u fsm.User) string { return string(u.Away) }),
 		number("start_credits", "The part of credits that is unspent start credits.", func(u fsm.User) int64 { return u.StartCredits }),
 		flag("app_check_required", "1 if the user was created under App Check and has not passed it.", func(u fsm.User) bool { return u.Unverified }),
+		maybe("state", "merged, deleting or deleted. NULL for an account in use.", fsm.User.State),
 	},
 	all:   (*fsm.View).AllUsers,
 	paths: []path[fsm.User]{{"id", func(v *fsm.View, id string) iter.Seq[fsm.User] { return one(v.User(id)) }}},

@@ -1735,6 +1735,8 @@ export interface components {
             state: string;
             /** @description RevenueCat's name for the store, such as APP_STORE. Empty for Stripe. */
             store: string;
+            /** @description A link to the subscription in the provider's dashboard. Only operators get it. */
+            url?: string;
             user_id: string;
         };
         SubscriptionList: {

@@ -1,27 +1,33 @@
 package admin
 
 import (
-	"cmp"
-	"iter"
+	"math"
 	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers/internal/api"
-	"github.com/akfldk1028/stoker/handlers/internal/resource"
 	"github.com/akfldk1028/stoker/internal/payment"
 )
 
 func (s *Handlers) paymentRoutes() []api.Route {
 	return []api.Route{
 		api.OnView("GET", "/admin/payments", api.AdminRead, 200, s.adminPayments, &api.Spec{
-			ID: "adminPayments", Summary: "List payments, newest first",
-			Description: "With open=true, returns the payments that have not been credited and the provider events that " +
-				"could not be interpreted.",
+			ID: "adminPayments", Summary: "List payments",
+			Description: "The default order is newest first. With open=true, returns the payments that have not been credited " +
+				"and the provider events that could not be interpreted. Each request scans a limited number of payments, " +
+				"so a short or empty page can still have a `next_cursor`.",
 			ResponseExample: `{"payments": [{"provider": "stripe", "id": "pi_1", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "product": "price_1", "quantity": 1,
 			"price": "4.99 EUR", "credits": 100, "taken_back": 0, "spent": 0, "booked": true, "problem": "",
 			"created_at": "2025-01-02T03:04:05.678Z", "url": "https://dashboard.stripe.com/payments/pi_1"}], "unread": [], "next_cursor": null}`,
+		}),
+		api.OnView("GET", "/admin/totals/payments", api.AdminRead, 200, s.adminPaymentTotals, &api.Spec{
+			ID: "adminPaymentTotals", Summary: "Count all payments and sum them by currency",
+			ResponseExample: `{"payments": 3, "sandbox": 0, "statuses": {"credited": 2, "refunded": 1},
+			"currencies": [{"currency": "EUR", "payments": 3, "price_hundredths": 1497, "revenue_hundredths": 998}]}`,
 		}),
 		api.On("POST", "/admin/payments/{provider}/{id}/mend", api.Admin, 200, s.adminMendPayment, &api.Spec{
 			ID: "adminMendPayment", Summary: "Resolve a payment that could not be credited", Idempotent: true,
@@ -46,51 +52,125 @@ func (s *Handlers) paymentRoutes() []api.Route {
 	}
 }
 
-// paymentMark is the payment behind which a list goes on.
-type paymentMark struct{ provider, id string }
-
-func (m *paymentMark) Parse(text string) error {
-	var ok bool
-	if m.provider, m.id, ok = strings.Cut(text, " "); !ok {
-		return api.InvalidCursor("cursor")
-	}
-	return nil
-}
-
 type paymentsOf struct {
-	User   string       `query:"user" doc:"Filter by user ID."`
-	Open   bool         `query:"open" schema:"boolean" doc:"Return only payments that have not been credited."`
-	Cursor paymentMark  `query:"cursor" schema:"string" doc:"The cursor returned with the previous page."`
-	Limit  api.PageSize `query:"limit" doc:"The page size, at most 50."`
+	User     string       `query:"user" doc:"Filter by user ID."`
+	Open     bool         `query:"open" schema:"boolean" doc:"Return only payments that have not been credited. The user filter is ignored."`
+	Provider string       `query:"provider" doc:"Filter by provider: stripe or revenuecat."`
+	Status   string       `query:"status" doc:"Filter by status: open, credited, refunded, disputed or dismissed."`
+	Since    time.Time    `query:"since" doc:"Return only payments received at or after this time, in RFC 3339 format."`
+	Until    time.Time    `query:"until" doc:"Return only payments received before this time, in RFC 3339 format."`
+	Search   string       `query:"search" doc:"Filter by the start of the payment ID, subscription ID, user ID or email address."`
+	Sort     string       `query:"sort" doc:"The column to sort by: created_at (the default) or amount. Currencies are not converted."`
+	Order    string       `query:"order" doc:"Either asc or desc (the default)."`
+	Cursor   string       `query:"cursor" doc:"The cursor returned with the previous page."`
+	Limit    api.PageSize `query:"limit" doc:"The page size, at most 50."`
 }
 
-// adminPayments lists payments, newest first.
-func (s *Handlers) adminPayments(c *api.Call, v *fsm.View, in paymentsOf) (out api.Paged[client.PaymentPage], err error) {
-	var from *fsm.Payment
-	if in.Cursor.id != "" {
-		p, ok := v.PaymentOf(in.Cursor.provider, in.Cursor.id)
+var paymentStatuses = []fsm.PaymentStatus{
+	fsm.PaymentOpen, fsm.PaymentCredited, fsm.PaymentRefunded, fsm.PaymentDisputed, fsm.PaymentDismissed,
+}
+
+func (in paymentsOf) query(v *fsm.View) (fsm.PaymentQuery, error) {
+	q := fsm.PaymentQuery{
+		User: in.User, Provider: in.Provider, Status: fsm.PaymentStatus(in.Status), Search: in.Search,
+		Since: paymentTimeBound(in.Since), Until: paymentTimeBound(in.Until),
+		ByAmount: in.Sort == "amount", Descending: in.Order != "asc", Limit: in.Limit.Size(),
+	}
+	var errs api.FieldErrors
+	errs.Require(slices.Contains([]string{"", payment.Stripe, payment.RevenueCat}, in.Provider), "provider", "must be stripe or revenuecat")
+	errs.Require(q.Status == "" || slices.Contains(paymentStatuses, q.Status), "status", "must be one of %v", paymentStatuses)
+	errs.Require(!in.Open || q.Status == "" || q.Status == fsm.PaymentOpen, "status", "cannot be combined with open=true")
+	errs.Require(len(in.Search) <= maxText, "search", "is too long")
+	errs.Require(in.Sort == "" || in.Sort == "created_at" || q.ByAmount, "sort", "must be created_at or amount")
+	errs.Require(isSortOrder(in.Order), "order", "must be asc or desc")
+	if err := errs.Err(); err != nil {
+		return q, err
+	}
+	if in.Open {
+		q.User, q.Status = "", fsm.PaymentOpen
+	}
+	if in.Cursor != "" {
+		after, ok := parsePaymentCursor(v, q, in.Cursor)
 		if !ok {
-			return out, api.InvalidCursor("cursor")
+			return q, api.InvalidCursor("cursor")
 		}
-		from = &p
+		q.After = &after
 	}
-	rows := v.Payments("", in.Open, from)
-	if in.User != "" && !in.Open {
-		rows = resource.WithAliases(v, in.User, func(user string) iter.Seq[fsm.Payment] { return v.Payments(user, false, from) }, func(a, b fsm.Payment) bool {
-			return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.ID, b.ID)) > 0
-		})
+	return q, nil
+}
+
+// paymentTimeBound returns 0 for an absent bound. It clamps times that UnixNano cannot represent.
+func paymentTimeBound(t time.Time) int64 {
+	switch {
+	case t.IsZero():
+		return 0
+	case t.Unix() <= 0:
+		return 1
+	case t.After(time.Unix(0, math.MaxInt64)):
+		return math.MaxInt64
 	}
-	for p := range rows {
-		if n := len(out.List.Payments); n == in.Limit.Size() {
-			out.Next = new(out.List.Payments[n-1].Provider + " " + out.List.Payments[n-1].ID)
-			break
-		}
-		out.List.Payments = append(out.List.Payments, paymentOf(p))
+	return t.UnixNano()
+}
+
+// formatPaymentCursor returns "PROVIDER ID" for the order by time, as all released versions do.
+func formatPaymentCursor(q fsm.PaymentQuery, last fsm.Payment) string {
+	name := last.Provider + " " + last.ID
+	if q.ByAmount {
+		return formatSortCursor("amount", last.PriceHundredths(), name)
 	}
-	if in.Open && from == nil {
+	return name
+}
+
+func parsePaymentCursor(v *fsm.View, q fsm.PaymentQuery, cursor string) (after fsm.PaymentPosition, ok bool) {
+	if !q.ByAmount {
+		provider, id, _ := strings.Cut(cursor, " ")
+		last, found := v.PaymentOf(provider, id)
+		return q.Position(last), found
+	}
+	amount, name, ok := parseSortCursor(cursor, "amount")
+	provider, id, named := strings.Cut(name, " ")
+	return fsm.PaymentPosition{Value: amount, Provider: provider, ID: id}, ok && named
+}
+
+// adminPayments lists payments. A page may be short or empty and still have a cursor.
+func (s *Handlers) adminPayments(c *api.Call, v *fsm.View, in paymentsOf) (out api.Paged[client.PaymentPage], err error) {
+	q, err := in.query(v)
+	if err != nil {
+		return out, err
+	}
+	page := v.ListPayments(q)
+	out.List.Payments = api.MapSlice(page.Rows, paymentOf)
+	if page.Last != nil {
+		out.Next = new(formatPaymentCursor(q, *page.Last))
+	}
+	if in.Open && q.After == nil {
 		for _, e := range v.UnreadEvents() {
 			out.List.Unread = append(out.List.Unread, client.ProviderEvent{Provider: e.Provider, ID: e.ID, Type: e.Type, CreatedAt: api.Timestamp(e.At), Body: e.Body})
 		}
+	}
+	return out, nil
+}
+
+func (s *Handlers) adminPaymentTotals(_ *api.Call, v *fsm.View, _ api.NoInput) (client.PaymentTotals, error) {
+	out := client.PaymentTotals{Statuses: map[string]int64{}}
+	byCurrency := map[string]client.CurrencyTotal{}
+	for _, total := range v.PaymentTotals() {
+		out.Payments += total.Payments
+		out.Statuses[string(total.Status)] += total.Payments
+		switch {
+		case total.Sandbox:
+			out.Sandbox += total.Payments
+		case total.Currency != "":
+			sum := byCurrency[total.Currency]
+			sum.Currency = total.Currency
+			sum.Payments += total.Payments
+			sum.PriceHundredths += total.PriceHundredths
+			sum.RevenueHundredths += total.RevenueHundredths
+			byCurrency[total.Currency] = sum
+		}
+	}
+	for _, currency := range api.SortedKeys(byCurrency) {
+		out.Currencies = append(out.Currencies, byCurrency[currency])
 	}
 	return out, nil
 }
@@ -99,21 +179,31 @@ func paymentOf(p fsm.Payment) client.Payment {
 	out := client.Payment{
 		Provider: p.Provider, ID: p.ID, UserID: p.User, Product: p.Product, Quantity: p.Quantity, Price: p.Money, Credits: p.Worth,
 		TakenBack: p.Back, Spent: p.Short, Booked: p.Booked, Problem: p.Problem.String(), CreatedAt: api.Timestamp(p.At),
+		Status: string(p.Status()), URL: providerURL(p.Provider, p.ID, p.Sandbox()),
 	}
 	if detail := p.Detail; detail != nil {
 		out.Subscription, out.Sandbox, out.Dismissed = detail.Subscription, detail.Sandbox, detail.Dismissed
 	}
-	if p.Provider == payment.Stripe {
-		kind := "payments"
-		if strings.HasPrefix(p.ID, "in_") {
-			kind = "invoices"
-		}
-		if out.Sandbox {
-			kind = "test/" + kind
-		}
-		out.URL = "https://dashboard.stripe.com/" + kind + "/" + url.PathEscape(p.ID)
-	}
 	return out
+}
+
+// providerURL returns the page of a payment or subscription in Stripe's dashboard. RevenueCat's
+// pages need a project ID, which its events do not contain.
+func providerURL(provider, id string, sandbox bool) string {
+	if provider != payment.Stripe {
+		return ""
+	}
+	kind := "payments"
+	switch {
+	case strings.HasPrefix(id, "in_"):
+		kind = "invoices"
+	case strings.HasPrefix(id, "sub_"):
+		kind = "subscriptions"
+	}
+	if sandbox {
+		kind = "test/" + kind
+	}
+	return "https://dashboard.stripe.com/" + kind + "/" + url.PathEscape(id)
 }
 
 type mending struct {

@@ -1,6 +1,10 @@
 package admin
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/akfldk1028/stoker/client"
@@ -12,9 +16,16 @@ import (
 func (s *Handlers) userRoutes() []api.Route {
 	return []api.Route{
 		api.OnView("GET", "/admin/users", api.AdminRead, 200, s.adminUsers, &api.Spec{
-			ID: "adminUsers", Summary: "List users, ordered by ID",
+			ID: "adminUsers", Summary: "List users",
+			Description: "The default order is by ID. Each request scans a limited number of users, so a short or empty " +
+				"page can still have a `next_cursor`. A cursor is valid only with the `sort` that returned it.",
 			ResponseExample: `{"users": [{"user_id": "u_a2b3c4d5e6f7g2h3i4j5", "plan": "free", "credits": 10, "concurrent_jobs": 0,
 			"rule_slots": 1, "revoked": false, "created_at": "2025-01-02T03:04:05.678Z", "away": ""}], "next_cursor": null}`,
+		}),
+		api.OnView("GET", "/admin/totals/users", api.AdminRead, 200, s.adminUserTotals, &api.Spec{
+			ID: "adminUserTotals", Summary: "Count users and their credits, by plan",
+			ResponseExample: `{"users": 3, "credits": 120, "plans": [{"plan": "free", "users": 2, "credits": 20},
+			{"plan": "pro", "users": 1, "credits": 100}], "merged": 1, "deleted": 0, "moved": 0}`,
 		}),
 		api.OnView("GET", "/admin/users/{id}", api.AdminRead, 200, s.adminUser, &api.Spec{
 			ID: "adminUser", Summary: "Get a user and its ledger",
@@ -49,53 +60,106 @@ func (s *Handlers) userRoutes() []api.Route {
 type usersOf struct {
 	Plan       string       `query:"plan" doc:"Filter by plan."`
 	Search     string       `query:"search" doc:"Filter by text in the user ID or, if the text contains @, in an email address."`
+	Prefix     string       `query:"prefix" doc:"Filter by the start of the user ID or of an email address. Unlike search, this uses indexes."`
 	MinCredits int64        `query:"min_credits" doc:"Return only users with at least this many credits."`
-	Cursor     userMark     `query:"cursor" doc:"The cursor returned with the previous page."`
+	Sort       string       `query:"sort" doc:"The column to sort by: id (the default), created_at or credits."`
+	Order      string       `query:"order" doc:"Either asc or desc. The default is asc for id and desc for other columns."`
+	Cursor     string       `query:"cursor" doc:"The cursor returned with the previous page."`
 	Limit      api.PageSize `query:"limit" doc:"The page size, at most 50."`
 }
 
-// userMark is the user behind whom a list goes on.
-type userMark string
-
-func (u *userMark) Parse(text string) error {
-	if !api.ValidName.MatchString(text) {
-		return api.InvalidCursor("cursor")
+func (in usersOf) query(v *fsm.View) (fsm.UserQuery, error) {
+	q := fsm.UserQuery{
+		Plan: in.Plan, MinCredits: in.MinCredits, Prefix: in.Prefix, Contains: in.Search,
+		Sort: cmp.Or(fsm.UserSort(in.Sort), fsm.SortUsersByID), AfterID: in.Cursor, Limit: in.Limit.Size(),
 	}
-	*u = userMark(text)
-	return nil
+	q.Descending = in.Order == "desc" || in.Order == "" && q.Sort != fsm.SortUsersByID
+	var errs api.FieldErrors
+	sorts := []fsm.UserSort{fsm.SortUsersByID, fsm.SortUsersByCreated, fsm.SortUsersByCredits}
+	errs.Require(slices.Contains(sorts, q.Sort), "sort", "must be id, created_at or credits")
+	errs.Require(isSortOrder(in.Order), "order", "must be asc or desc")
+	errs.Require(len(in.Prefix) <= maxText, "prefix", "is too long")
+	if err := errs.Err(); err != nil {
+		return q, err
+	}
+	if in.Cursor != "" {
+		ok := true
+		if q.Sort != fsm.SortUsersByID {
+			q.AfterValue, q.AfterID, ok = parseSortCursor(in.Cursor, string(q.Sort))
+		}
+		if !ok || !api.ValidName.MatchString(q.AfterID) {
+			return q, api.InvalidCursor("cursor")
+		}
+	}
+	if _, known := v.Plan(in.Plan); in.Plan != "" && !known {
+		return q, api.Invalid("plan", "plan %.80q not found", in.Plan)
+	}
+	return q, nil
 }
 
-// adminUsers lists users by id. One request looks at a bounded number of them: a page may be short, or empty, and go on.
-func (s *Handlers) adminUsers(c *api.Call, v *fsm.View, in usersOf) (out api.Paged[client.UserPage], err error) {
-	if _, known := v.Plan(in.Plan); in.Plan != "" && !known {
-		return out, api.Invalid("plan", "plan %.80q not found", in.Plan)
+func isSortOrder(order string) bool { return order == "" || order == "asc" || order == "desc" }
+
+// formatSortCursor returns a cursor that holds the row's sort value, so that the next page starts
+// at the same place even if the row has changed.
+func formatSortCursor(column string, value int64, id string) string {
+	return fmt.Sprintf("%s:%d:%s", column, value, id)
+}
+
+// parseSortCursor is the inverse of formatSortCursor. It rejects the cursor of another column.
+func parseSortCursor(cursor, column string) (value int64, id string, ok bool) {
+	parts := strings.SplitN(cursor, ":", 3)
+	if len(parts) != 3 || parts[0] != column {
+		return 0, "", false
 	}
-	looked, last, text := 0, "", strings.ToLower(in.Search)
-	for u := range v.Users(in.Plan, string(in.Cursor)) {
-		if len(out.List.Users) == in.Limit.Size() || looked == resource.MaxSkipped {
-			out.Next = &last
-			break
-		}
-		looked++
-		if last = u.ID; u.Credits >= in.MinCredits && userMatches(v, u, text) {
-			out.List.Users = append(out.List.Users, client.UserLine{
-				UserID: u.ID, Plan: u.Plan, Credits: u.Credits, ConcurrentJobs: u.ActiveJobs, RuleSlots: u.RuleSlots,
-				Revoked: u.Revoked, CreatedAt: api.Timestamp(u.CreatedAt), Away: string(u.Away), State: u.State(),
-			})
-		}
+	value, err := strconv.ParseInt(parts[1], 10, 64)
+	return value, parts[2], err == nil
+}
+
+// adminUsers lists users. A page may be short or empty and still have a cursor.
+func (s *Handlers) adminUsers(c *api.Call, v *fsm.View, in usersOf) (out api.Paged[client.UserPage], err error) {
+	q, err := in.query(v)
+	if err != nil {
+		return out, err
+	}
+	page := v.ListUsers(q)
+	for _, u := range page.Rows {
+		out.List.Users = append(out.List.Users, client.UserLine{
+			UserID: u.ID, Plan: u.Plan, Credits: u.Credits, ConcurrentJobs: u.ActiveJobs, RuleSlots: u.RuleSlots,
+			Revoked: u.Revoked, CreatedAt: api.Timestamp(u.CreatedAt), Away: string(u.Away), State: u.State(),
+			Email: cmp.Or(v.Emails(u)...),
+		})
+	}
+	switch {
+	case page.Last == nil:
+	case q.Sort == fsm.SortUsersByID:
+		out.Next = &page.Last.ID
+	default:
+		out.Next = new(formatSortCursor(string(q.Sort), q.Sort.Value(*page.Last), page.Last.ID))
 	}
 	return out, nil
 }
 
-func userMatches(v *fsm.View, u fsm.User, search string) bool {
-	known := u.ID
-	if strings.Contains(search, "@") {
-		known = u.Email
-		for _, l := range v.Links(u.ID) {
-			known += " " + l.Email
+func (s *Handlers) adminUserTotals(_ *api.Call, v *fsm.View, _ api.NoInput) (out client.UserTotals, err error) {
+	for _, total := range v.UserTotals() { // ordered by plan
+		switch total.State {
+		case "merged":
+			out.Merged += total.Users
+		case "deleted":
+			out.Deleted += total.Users
+		case "moved":
+			out.Moved += total.Users
+		default:
+			if len(out.Plans) == 0 || out.Plans[len(out.Plans)-1].Plan != total.Plan {
+				out.Plans = append(out.Plans, client.PlanTotal{Plan: total.Plan})
+			}
+			plan := &out.Plans[len(out.Plans)-1]
+			plan.Users += total.Users
+			plan.Credits += total.Credits
+			out.Users += total.Users
+			out.Credits += total.Credits
 		}
 	}
-	return strings.Contains(strings.ToLower(known), search)
+	return out, nil
 }
 
 // userID is a user's id in a path. What cannot be one is not found.
@@ -124,6 +188,9 @@ func (s *Handlers) adminUser(c *api.Call, v *fsm.View, in userPage) (out api.Pag
 		Me: resource.AccountOf(v, u, c.Now()), BillingPage: ledger, Revoked: u.Revoked, CreatedAt: api.Timestamp(u.CreatedAt), Away: string(u.Away),
 		Links: resource.LinksOf(v, u.ID), AliasOf: u.AliasOf, Aliases: v.Aliases(u.ID),
 		Subscriptions: resource.SubscriptionsOf(v, u.ID, s.Node.Now().UnixNano()), PlanOverride: u.PlanOverride(), Owes: u.Owes,
+	}
+	for i, subscription := range out.List.Subscriptions {
+		out.List.Subscriptions[i].URL = providerURL(subscription.Provider, subscription.ID, subscription.Sandbox)
 	}
 	if account, _ := v.Account(u.ID); account.State() != "" {
 		out.List.Deletion = new(resource.DeletionOf(v, account))

@@ -10,7 +10,8 @@ import { Storage } from '/admin/storage.js';
 import { Tail } from '/admin/tail.js';
 import { Try } from '/admin/try.js';
 import { Usage } from '/admin/usage.js';
-import { User, Users } from '/admin/users.js';
+import { User } from '/admin/user.js';
+import { Users } from '/admin/users.js';
 import { Webhooks } from '/admin/webhooks.js';
 import { Workers } from '/admin/workers.js';
 

@@ -198,7 +198,8 @@ export function Table({ caption, head, rows, none, sort, order = 'desc', onSort 
 const farthest = 100; // empty pages that are turned: one request looks at thousands of rows, and may find none
 
 // usePages shows a list that comes page by page: load(cursor) gives {rows, next}.
-export function usePages(load, on) {
+// labels are the keys of the buttons' text.
+export function usePages(load, on, labels = ['newer', 'older']) {
   const [trail, set] = useState([null]);
   useEffect(() => set([null]), on);
   const cursor = trail[trail.length - 1];
@@ -216,9 +217,9 @@ export function usePages(load, on) {
     html`
       <p class="pager">
         <button disabled=${trail.length < 2} onClick=${() => set(trail.slice(0, -1))}>
-          ${t('newer')}
+          ${t(labels[0])}
         </button>
-        <button disabled=${!next} onClick=${() => set([...trail, next])}>${t('older')}</button>
+        <button disabled=${!next} onClick=${() => set([...trail, next])}>${t(labels[1])}</button>
       </p>
     `;
   return { ...state, buttons, first: () => from(null) };

@@ -1,8 +1,9 @@
+// The Users page: totals, and a list that you can search and sort.
 import { html } from '/admin/lib/preact-htm.js';
-import { change, get } from '/admin/api.js';
+import { get } from '/admin/api.js';
+import { number, percent } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import {
-  Act,
   Card,
   Choice,
   Failure,
@@ -17,237 +18,148 @@ import {
   usePoll,
   useSettings,
 } from '/admin/parts.js';
-import { JobTable } from '/admin/jobs.js';
+import '/admin/words/users.js';
 
+function Totals() {
+  const { value: totals, error } = usePoll(() => get('/admin/totals/users'), 5000, []);
+  const closed = totals && totals.merged + totals.deleted + totals.moved;
+  return html`
+    <${Failure} error=${error} />
+    <dl class="cards totals">
+      <${Card} name=${t('users')}>
+        ${number(totals?.users)}
+        ${
+          closed > 0 &&
+          html`
+            <small class="note">${t('users.closed')}: ${number(closed)}</small>
+          `
+        }
+      <//>
+      <${Card} name=${t('users.credits')}>${number(totals?.credits)}<//>
+      ${totals?.plans.map(
+        (plan) => html`
+          <${Card} key=${plan.plan} name=${`${t('plan')}: ${plan.plan}`}>
+            ${number(plan.users)}
+            <small class="note">
+              ${percent(plan.users / totals.users)} · ${number(plan.credits)} ${t('users.unit')}
+            </small>
+          <//>
+        `,
+      )}
+    </dl>
+  `;
+}
+
+const Badges = ({ user }) => html`
+  ${
+    user.state &&
+    html`
+      ${' '}
+      <span class="badge tone-quiet">${t('account.' + user.state)}</span>
+    `
+  }
+  ${
+    user.away &&
+    html`
+      ${' '}
+      <span class="badge tone-info">${t('users.' + user.away, user.away)}</span>
+    `
+  }
+  ${
+    user.revoked &&
+    html`
+      ${' '}
+      <span class="badge tone-bad">${t('revoked')}</span>
+    `
+  }
+`;
+
+/** Users lists the newest users first. */
 export function Users() {
-  const [f, set] = useFilter();
+  const [filter, setFilter] = useFilter();
   const { plans } = useSettings();
+  const { plan, sort = 'created_at', order = 'desc' } = filter;
+  const text = filter.search?.trim();
+  // A prefix is found through indexes. Text in the middle, such as a domain, needs a scan.
+  const anywhere = Boolean(filter.anywhere) || Boolean(text?.startsWith('@'));
   const list = usePages(
     async (cursor) => {
-      const p = await get(
-        '/admin/users' + query({ plan: f.plan, search: f.search?.trim(), cursor, limit: 50 }),
+      const match = { [anywhere ? 'search' : 'prefix']: text };
+      const page = await get(
+        '/admin/users' + query({ plan, ...match, sort, order, cursor, limit: 50 }),
       );
-      return { rows: p.users, next: p.next_cursor };
+      return { rows: page.users, next: page.next_cursor };
     },
-    [f.plan, f.search],
+    [plan, text, anywhere, sort, order],
+    ['page.previous', 'page.next'],
   );
+  const empty = () => {
+    if (!list.value) return list.error ? '–' : t('loading');
+    if (!text && !plan) return t('users.none');
+    return text && !anywhere ? t('users.noprefix') : t('users.nomatch');
+  };
   return html`
     <h1>${t('users')}</h1>
+    <${Totals} />
     <${Search}
       hint=${t('users.id')}
-      f=${f}
-      set=${set}
+      f=${filter}
+      set=${setFilter}
       list=${list}
-      open=${(u) => '#/users/' + encodeURIComponent(u.user_id)}
+      open=${(user) => '#/users/' + encodeURIComponent(user.user_id)}
     >
       <${Choice}
         label=${t('plan')}
         of=${same(plans)}
-        value=${f.plan}
-        set=${(plan) => set({ plan })}
+        value=${plan}
+        set=${(plan) => setFilter({ plan })}
       />
+      <label class="toggle">
+        <input
+          type="checkbox"
+          name="anywhere"
+          checked=${anywhere}
+          onChange=${(event) => setFilter({ anywhere: event.target.checked ? 'true' : '' })}
+        />
+        ${t('users.anywhere')}
+      </label>
     <//>
     <${Failure} error=${list.error} />
     <${Table}
       caption=${t('users')}
-      none=${list.value ? (f.search || f.plan ? t('jobs.nomatch') : t('users.none')) : t('loading')}
-      head=${[t('user'), t('plan'), t('credits'), t('concurrent'), t('slots'), t('created')]}
-      rows=${(list.value?.rows || []).map((u) => ({
-        key: u.user_id,
+      none=${empty()}
+      sort=${sort}
+      order=${order}
+      onSort=${(sort, order) => setFilter({ sort, order })}
+      head=${[
+        { label: t('user'), sort: 'id' },
+        t('users.email'),
+        t('plan'),
+        { label: t('credits'), sort: 'credits', numeric: true },
+        { label: t('concurrent'), numeric: true },
+        { label: t('users.signedup'), sort: 'created_at' },
+      ]}
+      rows=${(list.value?.rows || []).map((user) => ({
+        key: user.user_id,
         cells: [
           html`
-            ${link('users', u.user_id)}${' '}${
-              u.state &&
-              html`
-                <span class="badge">${t('account.' + u.state)}</span>
-              `
-            }${' '}${
-              u.revoked &&
-              html`
-                <span class="badge failed">${t('revoked')}</span>
-              `
-            }
+            ${link('users', user.user_id)}
+            <${Badges} user=${user} />
           `,
-          u.plan,
-          u.credits,
-          u.concurrent_jobs,
-          u.rule_slots,
+          user.email
+            ? html`
+                <span class="email" title=${user.email}>${user.email}</span>
+              `
+            : '–',
+          user.plan,
+          number(user.credits),
+          number(user.concurrent_jobs),
           html`
-            <${When} at=${u.created_at} />
+            <${When} at=${user.created_at} />
           `,
         ],
       }))}
     />
     ${list.buttons}
-  `;
-}
-
-// cause leads from a booking to its job, its payment or the other user of its merge.
-function cause({ type, ref }, user) {
-  if (ref.startsWith('j_')) return link('jobs', ref);
-  if (type.startsWith('merged-')) return link('users', ref);
-  return /^(stripe|revenuecat) /.test(ref)
-    ? html`
-        <a class="long" href=${'#/payments' + query({ user })}>${ref}</a>
-      `
-    : html`
-        <span class="long">${ref}</span>
-      `;
-}
-
-export function User({ id, may }) {
-  const path = '/admin/users/' + encodeURIComponent(id);
-  const page = usePages(
-    async (cursor) => {
-      const user = await get(path + query({ cursor, limit: 20 }));
-      return { user, rows: user.events, next: user.next_cursor };
-    },
-    [id],
-  );
-  const { plans } = useSettings();
-  const jobs = usePoll(
-    async () => (await get('/admin/jobs' + query({ user: id, limit: 10 }))).jobs,
-    5000,
-    [id],
-  );
-  const u = page.value?.user;
-  if (!u)
-    return html`
-      <h1 class="id">${id}</h1>
-      <${Failure} error=${page.error} />
-      ${
-        !page.error &&
-        html`
-          <p>${t('loading')}</p>
-        `
-      }
-    `;
-  const send = (verb, method, body) => change(method, `${path}/${verb}`, body).finally(page.again);
-  return html`
-    <h1>
-      <span class="id">${id}</span>
-      ${' '}${
-        u.revoked &&
-        html`
-          <span class="badge failed">${t('revoked')}</span>
-        `
-      }
-    </h1>
-    <${Failure} error=${page.error} />
-    <dl class="cards">
-      <${Card} name=${t('credits')}>${u.credits}<//>
-      <${Card} name=${t('plan')}>${u.plan}<//>
-      <${Card} name=${t('concurrent')}>${u.concurrent_jobs} / ${u.limits.max_concurrency}<//>
-      <${Card} name=${t('slots')}>${u.rule_slots} / ${u.limits.max_rule_slots}<//>
-      <${Card} name=${t('created')}><${When} at=${u.created_at} /><//>
-    </dl>
-    ${
-      u.deletion &&
-      html`
-        <p>
-          <span class="badge failed">
-            ${u.deletion.state === 'waiting' ? t('account.deleting') : t('account.deleted')}
-          </span>
-          ${' '}${new Date(u.deletion.at).toLocaleString()}
-        </p>
-      `
-    }
-    ${u.links?.map(
-      (l) => html`
-        <p class="long">${t('account.link')}: ${l.provider}, ${l.email || l.subject}</p>
-      `,
-    )}
-    ${
-      u.alias_of &&
-      html`
-        <p>${t('account.into')}: ${link('users', u.alias_of)}</p>
-      `
-    }
-    ${
-      u.aliases &&
-      html`
-        <p>
-          ${t('account.aliases')}:${' '}${u.aliases.map(
-            (a) => html`
-              ${link('users', a)}${' '}
-            `,
-          )}
-        </p>
-      `
-    }
-    <p class="buttons">
-      <${Act}
-        label=${t('grant')}
-        ask=${t('grant.ask')}
-        disabled=${!may.admin}
-        fields=${[
-          { name: 'amount', label: t('grant.amount'), type: 'number' },
-          { name: 'reason', label: t('reason') },
-        ]}
-        act=${(f) => send('credits', 'POST', { amount: Number(f.amount), reason: f.reason })}
-      />
-      <${Act}
-        label=${t('setplan')}
-        ask=${t('plan.ask')}
-        disabled=${!may.admin}
-        fields=${[{ name: 'plan', label: t('plan'), value: u.plan, of: plans.length ? plans : [u.plan] }]}
-        act=${(f) => send('plan', 'PUT', { plan: f.plan })}
-      />
-      ${
-        u.revoked
-          ? html`
-              <${Act}
-                key="in"
-                label=${t('unrevoke')}
-                ask=""
-                disabled=${!may.operate}
-                act=${() => send('revoke', 'POST', { revoked: false })}
-              />
-            `
-          : html`
-              <${Act}
-                key="out"
-                label=${t('revoke')}
-                ask=${t('revoke.ask')}
-                danger
-                disabled=${!may.operate}
-                act=${() => send('revoke', 'POST', { revoked: true })}
-              />
-            `
-      }
-    </p>
-    <div class="beside">
-      <section>
-        <h2>${t('jobs')}</h2>
-        <${JobTable} rows=${jobs.value} none=${t('jobs.nomatch')} brief />
-        ${
-          jobs.value?.length === 10 &&
-          html`
-            <p><a href=${'#/jobs' + query({ search: id })}>${t('alljobs')}</a></p>
-          `
-        }
-      </section>
-      <section>
-        <h2>${t('ledger')}</h2>
-        <${Table}
-          caption=${t('ledger')}
-          none=${t('ledger.none')}
-          head=${[t('at'), t('type'), t('amount'), t('balance'), t('ref')]}
-          rows=${u.events.map((e) => ({
-            key: e.id,
-            cells: [
-              html`
-                <${When} at=${e.created_at} />
-              `,
-              e.type,
-              e.amount > 0 ? `+${e.amount}` : e.amount,
-              e.alias ? `(${e.balance})` : e.balance,
-              cause(e, id),
-            ],
-          }))}
-        />
-        ${page.buttons}
-      </section>
-    </div>
   `;
 }
