@@ -1326,7 +1326,7 @@ class _Spool:
         """Return an empty directory for pipelined files, or None. Removes what a crash left in it."""
         if self._folder is None:
             return None
-        path = os.path.join(self._folder, "staging")
+        path = os.path.abspath(os.path.join(self._folder, "staging"))  # a handler may change its directory
         shutil.rmtree(path, ignore_errors=True)
         with contextlib.suppress(OSError):  # the transfers then fall back to the handler's thread
             os.mkdir(path, 0o700)
