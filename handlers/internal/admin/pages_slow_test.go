@@ -76,6 +76,8 @@ var dashboardRequests = []pageRequest{
 	{page: "payments", path: "/admin/payments?limit=50&search=person0@"},
 	{page: "configuration", path: "/admin/settings"},
 	{page: "configuration", path: "/admin/settings/versions?limit=10"},
+	{page: "storage", path: "/admin/objects"},
+	{page: "try it", path: "/admin/jobs?limit=5&search=u_test_", scans: true},
 	{page: "webhooks", path: "/admin/webhooks"},
 	{page: "audit", path: "/admin/audit?limit=50"},
 	{page: "audit", path: "/admin/audit?limit=50&search=nothing", scans: true},

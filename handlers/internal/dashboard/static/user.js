@@ -174,7 +174,7 @@ export function User({ id, may }) {
       <//>
       <${Card} name=${t('concurrent')}>${u.concurrent_jobs} / ${u.limits.max_concurrency}<//>
       <${Card} name=${t('slots')}>${u.rule_slots} / ${u.limits.max_rule_slots}<//>
-      <${Card} name=${t('created')}><${When} at=${u.created_at} /><//>
+      <${Card} name=${t('users.signedup')}><${When} at=${u.created_at} /><//>
     </dl>
     ${
       u.deletion &&
@@ -261,7 +261,7 @@ export function User({ id, may }) {
     <div class="beside">
       <section>
         <h2>${t('jobs')}</h2>
-        <${JobTable} rows=${jobs.value} none=${t('jobs.nomatch')} brief />
+        <${JobTable} rows=${jobs.value} none=${t('users.nojobs')} brief />
         ${
           jobs.value?.length === 10 &&
           html`
