@@ -46,15 +46,38 @@ func NewAggregate[V any](t *Table[V], name string, of func(V) (group Key, values
 	return &Aggregate{space: index.space}
 }
 
+// RollUp stores each group's total under the distinct keys that parents returns, instead of under
+// its own, and returns a. For example, a minute's rows can also count toward its hour and its day.
+// parents must be pure. It runs once per changed group and transaction, not once per row.
+func (a *Aggregate) RollUp(parents func(group Key) []Key) *Aggregate {
+	a.space.rollUp = parents
+	return a
+}
+
 // Scan yields the groups that begin with prefix, in ascending order. Empty groups are left out.
 func (a *Aggregate) Scan(r Reader, prefix Key) iter.Seq2[Key, Total] {
+	return a.walk(r, intervalOf(prefix, "", ""))
+}
+
+// Between is Scan for the groups that are at least from and less than to.
+func (a *Aggregate) Between(r Reader, from, to Key) iter.Seq2[Key, Total] {
+	return a.walk(r, interval{lo: from, hi: to})
+}
+
+func (a *Aggregate) walk(r Reader, in interval) iter.Seq2[Key, Total] {
 	return func(yield func(Key, Total) bool) {
-		for group, raw := range a.space.Raw(r, prefix) {
-			if !yield(group, decodeTotal(a.space, group, raw)) {
-				return
-			}
-		}
+		a.space.scan(r, in, false, func(group Key, raw []byte) bool {
+			return yield(group, decodeTotal(a.space, group, raw))
+		})
 	}
+}
+
+// rowsOf returns the keys of the rows that include a group of an aggregate.
+func (s *space) rowsOf(group Key) []Key {
+	if s.rollUp == nil {
+		return []Key{group}
+	}
+	return s.rollUp(group)
 }
 
 // regroup replaces a row's old contribution to an aggregate with its new one. Either may be empty.
@@ -62,16 +85,35 @@ func (tx *Tx) regroup(s *space, from, to []Key) {
 	if slices.Equal(from, to) {
 		return
 	}
-	if len(from) == 1 && len(to) == 1 && groupOf(from[0]) == groupOf(to[0]) { // one write
-		tx.addToGroup(s, groupOf(to[0]), Total{}.plus(to[0], 1).plus(from[0], -1))
-		return
-	}
+	changes := tx.buffer.totals
 	for _, contribution := range from {
-		tx.addToGroup(s, groupOf(contribution), Total{}.plus(contribution, -1))
+		g := changedGroup{s, groupOf(contribution)}
+		changes[g] = changes[g].plus(contribution, -1)
 	}
 	for _, contribution := range to {
-		tx.addToGroup(s, groupOf(contribution), Total{}.plus(contribution, 1))
+		g := changedGroup{s, groupOf(contribution)}
+		changes[g] = changes[g].plus(contribution, 1)
 	}
+}
+
+// changedGroup identifies a group that the running transaction has changed.
+type changedGroup struct {
+	space *space
+	group Key
+}
+
+// storeTotals moves the buffered changes of all aggregates into the overlay. Their order does not
+// affect the result.
+func (tx *Tx) storeTotals() {
+	for g, change := range tx.buffer.totals {
+		if change == (Total{}) {
+			continue
+		}
+		for _, k := range g.space.rowsOf(g.group) {
+			tx.addToGroup(g.space, k, change)
+		}
+	}
+	clear(tx.buffer.totals)
 }
 
 func (tx *Tx) addToGroup(s *space, group Key, change Total) {

@@ -20,6 +20,15 @@ var (
 	walletsByPlan = NewAggregate(wallets, "by_plan", func(w wallet) (Key, Sums) {
 		return Str(w.Plan), Sums{w.Credits, -2 * w.Credits}
 	})
+	// walletCounts counts each wallet under "all", and under "paid" unless its plan is 0.
+	walletCounts = NewAggregate(wallets, "counts", func(w wallet) (Key, Sums) {
+		return Key(w.Plan), Sums{}
+	}).RollUp(func(plan Key) []Key {
+		if plan == "0" {
+			return []Key{"all"}
+		}
+		return []Key{"all", "paid"}
+	})
 )
 
 // checkWalletTotals compares the aggregate with a scan of its table and returns the number of groups.
@@ -32,6 +41,13 @@ func checkWalletTotals(t *testing.T, r Reader) int {
 	}
 	if got := maps.Collect(walletsByPlan.Scan(r, "")); !maps.Equal(got, want) {
 		t.Fatalf("the aggregate has %v, the rows add up to %v", got, want)
+	}
+	all := int64(wallets.Len(r, ""))
+	for name, want := range map[Key]int64{"all": all, "paid": all - want[Str("0")].Count} {
+		got := maps.Collect(walletCounts.Between(r, name, name+"z"))
+		if got[name].Count != want || len(got) != int(min(want, 1)) {
+			t.Fatalf("the roll-up has %v, want %d under %q", got, want, name)
+		}
 	}
 	return len(want)
 }
@@ -81,7 +97,10 @@ func TestAggregate_IsBuiltByOpenAndRestore(t *testing.T) {
 		counters.Put(tx, "n", 1)
 	})
 	want := snapshot(t, s, "")
-	err := s.file.db.Update(func(tx *bolt.Tx) error { return dropIndex(tx.Bucket(rowsBucket), walletsByPlan.space.name) })
+	err := s.file.db.Update(func(tx *bolt.Tx) error {
+		rows := tx.Bucket(rowsBucket)
+		return errors.Join(dropIndex(rows, walletsByPlan.space.name), dropIndex(rows, walletCounts.space.name))
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ type buffer struct {
 	rows     []bufferedRow          // never grows beyond its capacity: byKey points into it
 	unstored []*bufferedRow
 	unsummed []*bufferedRow
+	totals   map[changedGroup]Total // changes to aggregates that are not in the overlay yet
 }
 
 // bufferedRow has nil for a row that does not exist.
@@ -31,7 +32,9 @@ type bufferedRow struct {
 	unstored, unsummed bool    // it is in the buffer's list of that name
 }
 
-func newBuffer() *buffer { return &buffer{rows: make([]bufferedRow, 0, bufferRows)} }
+func newBuffer() *buffer {
+	return &buffer{rows: make([]bufferedRow, 0, bufferRows), totals: map[changedGroup]Total{}}
+}
 
 func (b *buffer) reset() {
 	for _, rows := range b.byKey {
@@ -47,6 +50,7 @@ func (b *buffer) begin(over *base) {
 		b.reset()
 	}
 	b.base = nil
+	clear(b.totals) // of a transaction that failed
 }
 
 // keep leaves the rows, which are stored, to the next transaction. What nobody took into a digest is not in that one's.

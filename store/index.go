@@ -200,7 +200,9 @@ func buildIndex(b *bolt.Bucket, d *space) error {
 		primary := Key(k[len(d.table.prefix):])
 		for _, p := range d.derive(primary, unseal(k, v)) {
 			if d.aggregate {
-				totals[groupOf(p)] = totals[groupOf(p)].plus(p, 1)
+				for _, group := range d.rowsOf(groupOf(p)) {
+					totals[group] = totals[group].plus(p, 1)
+				}
 			} else {
 				rows = append(rows, row{d.prefix + string(position(p, primary)), primarySize(primary)})
 			}

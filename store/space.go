@@ -22,7 +22,8 @@ type space struct {
 	table  *space
 	derive func(k Key, raw []byte) []Key // the index keys of one record
 
-	aggregate bool // the space holds an Aggregate's totals instead of positions
+	aggregate bool                  // the space holds an Aggregate's totals instead of positions
+	rollUp    func(group Key) []Key // see [Aggregate.RollUp]
 }
 
 // MaxKey is the longest key that Put takes, in bytes: bbolt's 32768 less a

@@ -185,6 +185,7 @@ func (s *Store) Update(fn func(*Tx) error) error {
 	}
 	if tx.wrote {
 		tx.store(nil)
+		tx.storeTotals()
 		s.publish(tx.live)
 	}
 	s.buffer.keep(l.base)
@@ -330,6 +331,9 @@ func (tx *Tx) read(s *space) *layers {
 	tx.check()
 	if s == nil || s.table == nil { // an index has no rows in the buffer
 		tx.store(s)
+	}
+	if s == nil || s.aggregate {
+		tx.storeTotals()
 	}
 	return &tx.layers
 }
