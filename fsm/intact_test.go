@@ -261,6 +261,7 @@ func argumentsOf(v *View) map[string][]any {
 		"User": {"u1"}, "Users": {"", ""}, "Export": {"u1"}, "CellMove": {"u3"}, "KnowsDevice": {"d3"}, "CountShortDeviceHashes": {10},
 		"Departing": {"u3", Waypoint{}, stretch}, "Rule": {"u1", "r1"}, "RuleByID": {"r1"}, "Rules": {"u1"},
 		"Allowance": {user, v.Wall()}, "NeedsAppCheck": {user}, "PushDevices": {"u1"}, "PushRecipients": {"u1"}, "Revocation": {v.PendingRevocations()[0]},
+		"CountJobs": {JobFilter{}}, "FilterJobs": {JobFilter{}, JobPosition{}},
 		"JobParams": {"shaped"}, "ExpiryOf": {job}, "JobCleanup": {"allowed"},
 
 		"Rehearse": {Import{Users: []OldUser{{ID: "u1"}}}},
