@@ -47,6 +47,8 @@ var rooms = map[string][]string{
 	"internal/wake":    {},
 	"internal/memtemp": {},
 
+	"internal/thumbnail": {"internal/objects"},
+
 	"internal/serve": {
 		"handlers", "queue", "node", "fsm", "internal/account", "internal/archive", "internal/backup", "internal/history", "internal/objects", "internal/webhook",
 		"client", "internal/config", "internal/otlp", "internal/wake",
