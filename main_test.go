@@ -93,7 +93,7 @@ var subpackages = map[string][]string{
 		"queue", "node", "fsm", "client", "internal/objects", "internal/wake",
 	},
 	"handlers/internal/admin": {
-		"internal/apple", "internal/fcm",
+		"internal/apple", "internal/fcm", "internal/thumbnail",
 		httpAPI, httpLimit, httpAuth, httpPresign, httpResource,
 		"queue", "node", "fsm", "client", "internal/archive", "internal/backup", "internal/history", "internal/objects",
 		"internal/oidc", "internal/payment", "internal/query", "internal/webhook", "internal/wake",

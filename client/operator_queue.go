@@ -291,6 +291,9 @@ type JobQuery struct {
 	Status       Status
 	Limit        int    // 50 at most, which zero means
 	Cursor       string // goes on behind a page
+
+	// Since and Until select the jobs that were created at or after Since, and before Until.
+	Since, Until time.Time
 }
 
 // JobLines is a stretch of the list, newest first. It may be short, or empty, and still have a next one.
@@ -419,7 +422,7 @@ func adminJobPath(id string) string { return "/admin/jobs/" + url.PathEscape(id)
 // Jobs lists everybody's jobs.
 func (o *Operator) Jobs(ctx context.Context, q JobQuery) (JobLines, error) {
 	return get[JobLines](ctx, o, "/admin/jobs", "user", q.User, "status", string(q.Status), "preset", q.Preset, "search", q.Search,
-		"cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit))
+		"since", optionalTime(q.Since), "until", optionalTime(q.Until), "cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit))
 }
 
 // Job reads anybody's job.
@@ -448,4 +451,28 @@ func (o *Operator) CancelJob(ctx context.Context, id string) (refunded int64, er
 func (o *Operator) RetryJob(ctx context.Context, id string) (newJob string, items int, err error) {
 	out, err := write[RetriedJob](ctx, o, http.MethodPost, adminJobPath(id)+"/retry", nil)
 	return out.JobID, out.Items, err
+}
+
+// JobCountQuery selects the jobs to count. A zero field selects all.
+type JobCountQuery struct {
+	Preset string
+
+	// Since and Until limit the time of creation. The server widens the period to whole minutes.
+	Since, Until time.Time
+}
+
+// JobStatusCounts is the number of jobs in each status, without archived and deleted jobs.
+type JobStatusCounts struct {
+	Total    int64            `json:"total"`
+	Statuses map[string]int64 `json:"statuses"` // Has an entry for every job status.
+}
+
+// CountJobs counts the jobs of all users by status.
+func (o *Operator) CountJobs(ctx context.Context, q JobCountQuery) (JobStatusCounts, error) {
+	return get[JobStatusCounts](ctx, o, "/admin/job-counts", "preset", q.Preset, "since", optionalTime(q.Since), "until", optionalTime(q.Until))
+}
+
+// optionalTime formats a query parameter, which is omitted for the zero time.
+func optionalTime(t time.Time) string {
+	return valueIf(!t.IsZero(), t.UTC().Format(time.RFC3339Nano))
 }

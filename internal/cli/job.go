@@ -2,6 +2,8 @@ package cli
 
 import (
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/show"
@@ -10,6 +12,7 @@ import (
 // jobCommand is `stoker job`.
 type jobCommand struct {
 	List   jobList   `cmd:"" help:"List the jobs of all users, newest first. Archived jobs are not listed."`
+	Count  jobCount  `cmd:"" help:"Count the jobs of all users by status. Archived jobs are not counted."`
 	Show   jobShow   `cmd:"" help:"Show a job and its items, even if it is archived."`
 	Log    jobLog    `cmd:"" help:"Show a job's history: status changes, ledger entries and leases, with their log index."`
 	Why    jobWhy    `cmd:"" help:"Explain why a job is waiting, or show which workers hold its items."`
@@ -20,6 +23,8 @@ type jobCommand struct {
 // Help shows how to call it.
 func (*jobCommand) Help() string {
 	return `  stoker job list --status running --user u_abc
+  stoker job list --status failed --since 24h
+  stoker job count --since 7d     # count the jobs by status
   stoker job why j_abc            # explain why it is waiting
   stoker job log j_abc            # show its history
   stoker job retry j_abc          # retry its unfinished items`
@@ -40,8 +45,41 @@ type jobList struct {
 	Status client.Status `enum:",created,uploaded,queued,running,done,failed,canceled" default:"" metavar:"STATUS" help:"Filter by status: created, uploaded, queued, running, done, failed or canceled."`
 	Preset string        `metavar:"PRESET" complete:"preset" help:"Filter by preset."`
 	Search string        `metavar:"TEXT" help:"Filter by text in the job ID, the user ID or an error message."`
-	Limit  int           `default:"50" metavar:"N" help:"Maximum number of jobs to list."`
-	Cursor string        `metavar:"CURSOR" help:"Continue from the cursor that an earlier list printed."`
+	jobPeriod
+	Limit  int    `default:"50" metavar:"N" help:"Maximum number of jobs to list."`
+	Cursor string `metavar:"CURSOR" help:"Continue from the cursor that an earlier list printed."`
+}
+
+type jobCount struct {
+	viewFlags
+	Preset string `metavar:"PRESET" complete:"preset" help:"Filter by preset."`
+	jobPeriod
+}
+
+// jobPeriod holds the flags that select jobs by their time of creation.
+type jobPeriod struct {
+	Since string `metavar:"TIME" help:"Include only jobs created at or after this time: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
+	Until string `metavar:"TIME" help:"Include only jobs created before this time, in the same formats as --since."`
+}
+
+// parse returns the zero time for a flag that is not set.
+func (p jobPeriod) parse(now time.Time) (since, until time.Time, err error) {
+	parseFlag := func(flag, text string) (time.Time, error) {
+		if text == "" {
+			return time.Time{}, nil
+		}
+		if date, err := time.ParseInLocation(time.DateOnly, text, now.Location()); err == nil {
+			return date, nil
+		}
+		at, err := sinceOf(text, now)
+		if err != nil {
+			return at, fmt.Errorf("%s %q: must be an age such as 24h or 7d, a date such as 2026-01-02, or a time such as 2026-01-02T15:04:05Z", flag, text)
+		}
+		return at, nil
+	}
+	since, sinceErr := parseFlag("--since", p.Since)
+	until, untilErr := parseFlag("--until", p.Until)
+	return since, until, errors.Join(sinceErr, untilErr)
 }
 
 type jobShow struct{ oneJob }
@@ -65,7 +103,11 @@ func (c *jobList) Run(s *session) error {
 	if c.Limit < 1 {
 		return errors.New("--limit must be at least 1")
 	}
-	q := client.JobQuery{User: c.User, Status: c.Status, Preset: c.Preset, Search: c.Search, Cursor: c.Cursor}
+	since, until, err := c.parse(s.now())
+	if err != nil {
+		return err
+	}
+	q := client.JobQuery{User: c.User, Status: c.Status, Preset: c.Preset, Search: c.Search, Cursor: c.Cursor, Since: since, Until: until}
 	all := client.JobLines{Jobs: []client.JobLine{}}
 	for {
 		q.Limit = min(c.Limit-len(all.Jobs), 50) // no more than is shown: the cursor goes on behind it
@@ -73,9 +115,21 @@ func (c *jobList) Run(s *session) error {
 		all.Jobs, all.Next = append(all.Jobs, page.Jobs...), page.Next
 		if q.Cursor = page.Next; err != nil || q.Cursor == "" || len(all.Jobs) >= c.Limit {
 			err = advise(err, hints{codeNotFound: "run `stoker user list` to list the users"})
-			return s.answer(all, err, func() { show.Jobs(s.out, all, q.User+string(q.Status)+q.Preset+q.Search != "", s.now()) })
+			return s.answer(all, err, func() {
+				show.Jobs(s.out, all, q.User+string(q.Status)+q.Preset+q.Search+c.Since+c.Until != "", s.now())
+			})
 		}
 	}
+}
+
+// Run prints the number of jobs in each status.
+func (c *jobCount) Run(s *session) error {
+	since, until, err := c.parse(s.now())
+	if err != nil {
+		return err
+	}
+	counts, err := s.CountJobs(s.soon(), client.JobCountQuery{Preset: c.Preset, Since: since, Until: until})
+	return s.answer(counts, err, func() { show.JobCounts(s.out, counts) })
 }
 
 // Run shows it.

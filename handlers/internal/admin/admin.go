@@ -20,6 +20,7 @@ import (
 	"github.com/akfldk1028/stoker/internal/objects"
 	"github.com/akfldk1028/stoker/internal/payment"
 	"github.com/akfldk1028/stoker/internal/query"
+	"github.com/akfldk1028/stoker/internal/thumbnail"
 	"github.com/akfldk1028/stoker/internal/webhook"
 	"github.com/akfldk1028/stoker/node"
 	"github.com/akfldk1028/stoker/queue"
@@ -63,6 +64,7 @@ type Handlers struct {
 	background context.Context // ends after the server's last response
 
 	peerReports atomic.Pointer[nodeReports]
+	thumbnails  *thumbnail.Renderer
 }
 
 // Start returns the handlers of the operator routes. It also registers their endpoints on the
@@ -70,6 +72,7 @@ type Handlers struct {
 // until a shutdown begins. ctx bounds work that may outlast a request's deadline.
 func Start(ctx context.Context, cfg Config) *Handlers {
 	s := &Handlers{Config: cfg, background: ctx}
+	s.thumbnails = thumbnail.NewRenderer()
 	cfg.Node.Handle("POST "+pathUses, http.HandlerFunc(s.serveUses))
 	cfg.Node.Handle("POST "+pathHistory, http.HandlerFunc(s.serveHistory))
 	cfg.Node.Handle("GET "+PathStatus, http.HandlerFunc(s.serveStatus))

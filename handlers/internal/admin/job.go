@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,10 +20,18 @@ func (s *Handlers) jobRoutes() []api.Route {
 	return []api.Route{
 		api.On("GET", "/admin/jobs", api.AdminRead, 200, s.adminJobs, &api.Spec{
 			ID: "adminJobs", Summary: "List the jobs of all users, newest first", Reads: true,
-			Description: "Each request scans a limited number of jobs, so a short or empty page can still have a `next_cursor`.",
+			Description: "Archived jobs are not listed. With `search` or `user`, each request scans a limited number of " +
+				"jobs, so a short or empty page can still have a `next_cursor`.",
 			ResponseExample: `{"jobs": [{"job_id": "j_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "status": "running",
 			"preset": "interior", "created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z",
 			"progress": {"done": 1, "failed": 0, "total": 2}, "retry_of": ""}], "next_cursor": null}`,
+		}),
+		api.OnView("GET", "/admin/job-counts", api.AdminRead, 200, s.adminJobCounts, &api.Spec{
+			ID: "adminJobCounts", Summary: "Count the jobs of all users by status",
+			Description: "Archived and deleted jobs are not counted. Jobs are counted per minute, so `since` is rounded " +
+				"down and `until` is rounded up to a whole minute. The cost does not depend on the number of jobs.",
+			ResponseExample: `{"total": 1250, "statuses": {"created": 3, "uploaded": 0, "queued": 12, "running": 4,
+			"done": 1200, "failed": 9, "canceled": 22}}`,
 		}),
 		api.On("GET", "/admin/jobs/{id}", api.AdminRead, 200, s.adminJob, &api.Spec{
 			ID: "adminJob", Summary: "Get any user's job, with its items, price and limits", Reads: true,
@@ -66,6 +75,14 @@ func (s *Handlers) jobRoutes() []api.Route {
 			ID: "adminPictures", Summary: "Get URLs for a job's images, valid for one hour", Reads: true,
 			Returns: "One entry per item, in item order",
 		}),
+		api.On("GET", "/admin/jobs/{id}/thumbnail", api.AdminRead, 200, s.adminThumbnail, &api.Spec{
+			ID: "adminThumbnail", Summary: "Get a thumbnail of one of a job's images", Reads: true,
+			Description: "Reads JPEG, PNG and WebP. Returns 415 for any other file, 413 if the file exceeds 32 MiB or " +
+				"would need more than 128 MiB to decode, and 404 if it has expired. Each node renders one thumbnail " +
+				"at a time, and returns 429 if too many requests are waiting.",
+			Returns:   "An upright JPEG without metadata",
+			MediaType: "image/jpeg",
+		}),
 	}
 }
 
@@ -76,20 +93,76 @@ func jobLineOf(j fsm.Job) client.JobLine {
 	}
 }
 
+// jobScope holds the filters that the job list and the job counts share.
+type jobScope struct {
+	Preset string    `query:"preset" doc:"Filter by preset."`
+	Since  time.Time `query:"since" doc:"Include only jobs created at or after this time (RFC 3339)."`
+	Until  time.Time `query:"until" doc:"Include only jobs created before this time (RFC 3339)."`
+}
+
+// filter validates the scope and converts it.
+func (q jobScope) filter(wrong *api.FieldErrors) fsm.JobFilter {
+	wrong.Require(len(q.Preset) <= maxName, "preset", "is too long")
+	wrong.Require(q.Until.IsZero() || q.Since.Before(q.Until), "until", "must be later than since")
+	// Sub saturates for times that do not fit into nanoseconds.
+	f := fsm.JobFilter{Preset: q.Preset, Since: max(int64(q.Since.Sub(time.Unix(0, 0))), 0)}
+	if !q.Until.IsZero() {
+		f.Until = max(int64(q.Until.Sub(time.Unix(0, 0))), 1)
+	}
+	return f
+}
+
+// jobCursor is an [api.Cursor], followed by "_" and the job's time of creation if the list is
+// ordered by that time.
+type jobCursor struct {
+	position fsm.JobPosition
+	byTime   bool
+}
+
+// Parse sets the value from a query parameter.
+func (c *jobCursor) Parse(text string) (err error) {
+	mark, createdAt, byTime := strings.Cut(text, "_")
+	if c.byTime = byTime; byTime {
+		if c.position.CreatedAt, err = strconv.ParseInt(createdAt, 16, 64); err != nil {
+			return api.InvalidCursor("cursor")
+		}
+	}
+	return (*api.Cursor)(&c.position.Mark).Parse(mark)
+}
+
+func (c jobCursor) String() string {
+	if !c.byTime {
+		return api.FormatCursor(c.position.Mark)
+	}
+	return api.FormatCursor(c.position.Mark) + "_" + strconv.FormatInt(c.position.CreatedAt, 16)
+}
+
 // anybodysJobs chooses jobs. What is empty chooses all.
 type anybodysJobs struct {
 	User   string             `query:"user" doc:"Filter by user ID."`
 	Status resource.JobStatus `query:"status" doc:"Filter by job status."`
-	Preset string             `query:"preset" doc:"Filter by preset."`
-	Search string             `query:"search" doc:"Filter by text in the job ID, the user ID or an error message."`
-	api.Page
+	jobScope
+	Search string       `query:"search" doc:"Filter by text in the job ID, the user ID or an error message."`
+	Cursor jobCursor    `query:"cursor" doc:"The cursor returned with the previous page."`
+	Limit  api.PageSize `query:"limit" doc:"The page size, at most 50."`
 }
 
-// has says whether a job is one that is searched for.
-func (q *anybodysJobs) has(v *fsm.View, j fsm.Job) bool {
-	if j.Deleted != 0 || q.Status != "" && j.Status != fsm.Status(q.Status) || q.Preset != "" && j.Preset != q.Preset {
+// usesIndex reports whether the page comes from [fsm.View.FilterJobs]. A list keeps the order of its
+// first page. During an upgrade, a query that older nodes accept must get a cursor that they accept.
+func (q *anybodysJobs) usesIndex(v *fsm.View) bool {
+	switch {
+	case q.User != "":
 		return false
+	case q.Cursor != jobCursor{}:
+		return q.Cursor.byTime
+	case !q.Since.IsZero() || !q.Until.IsZero():
+		return true
 	}
+	return (q.Status != "" || q.Preset != "") && v.Level() >= fsm.LevelJobFilters
+}
+
+// matchesSearch reports whether the job contains the search text.
+func (q *anybodysJobs) matchesSearch(v *fsm.View, j fsm.Job) bool {
 	text := strings.ToLower(q.Search)
 	if text == "" || strings.Contains(strings.ToLower(j.ID), text) || strings.Contains(strings.ToLower(j.User), text) {
 		return true
@@ -132,7 +205,8 @@ func glance(l presign.Links, v *fsm.View, j fsm.Job, line client.JobLine) client
 func (s *Handlers) adminJobs(c *api.Call, in anybodysJobs) (out api.Paged[client.JobLines], err error) {
 	var wrong api.FieldErrors
 	wrong.Require(in.User == "" || api.ValidName.MatchString(in.User), "user", "is not a valid user ID")
-	wrong.Require(len(in.Preset) <= maxName, "preset", "is too long")
+	filter := in.filter(&wrong)
+	filter.Status = fsm.Status(in.Status)
 	wrong.Require(len(in.Search) <= maxText, "search", "is too long")
 	if err := wrong.Err(); err != nil {
 		return out, err
@@ -142,26 +216,48 @@ func (s *Handlers) adminJobs(c *api.Call, in anybodysJobs) (out api.Paged[client
 		return out, err
 	}
 	var rows iter.Seq[fsm.Job]
-	if in.User == "" {
-		rows = v.AllJobs(in.Before())
-	} else {
+	last := jobCursor{byTime: in.usesIndex(v)}
+	switch {
+	case last.byTime:
+		rows = v.FilterJobs(filter, in.Cursor.position)
+	case in.User == "":
+		rows = v.AllJobs(in.Cursor.position.Mark)
+	default:
 		if _, ok := v.User(in.User); !ok {
 			return out, noUser(in.User)
 		}
-		rows = resource.AccountJobs(v, in.User, in.Before())
+		rows = resource.AccountJobs(v, in.User, in.Cursor.position.Mark)
 	}
-	last, skipped, l := fsm.Mark{}, 0, s.URLs.Links(c)
+	skipped, l := 0, s.URLs.Links(c)
 	for j := range rows {
-		if len(out.List.Jobs) == in.Size() || skipped == resource.MaxSkipped {
-			out.Next = api.NextCursor(last)
+		if len(out.List.Jobs) == in.Limit.Size() || skipped == resource.MaxSkipped {
+			out.Next = new(last.String())
 			break
 		}
-		last = j.Mark()
-		if !in.has(v, j) {
+		last.position = j.Position()
+		if !filter.Matches(j) || !in.matchesSearch(v, j) {
 			skipped++
 			continue
 		}
 		out.List.Jobs = append(out.List.Jobs, glance(l, v, j, jobLineOf(j)))
+	}
+	return out, nil
+}
+
+// adminJobCounts counts the jobs of all users by status.
+func (s *Handlers) adminJobCounts(_ *api.Call, v *fsm.View, in jobScope) (out client.JobStatusCounts, err error) {
+	var wrong api.FieldErrors
+	filter := in.filter(&wrong)
+	if err := wrong.Err(); err != nil {
+		return out, err
+	}
+	out.Statuses = map[string]int64{}
+	for _, status := range resource.JobStatuses {
+		out.Statuses[string(status)] = 0
+	}
+	for group, n := range v.CountJobs(filter) {
+		out.Statuses[string(group.Status)] += n
+		out.Total += n
 	}
 	return out, nil
 }

@@ -50,7 +50,7 @@ func (c *Call) ReadBody() error {
 		if n, err := io.Copy(io.Discard, io.LimitReader(stream, maxDrained)); err != nil || n == maxDrained {
 			c.backend.Log.Debug("cannot drain request body", LogRequestID, c.ID)
 		}
-		return fsm.Refuse(bodyTooLarge, "the request body exceeds the limit of %d bytes", limit)
+		return fsm.Refuse(BodyTooLarge, "the request body exceeds the limit of %d bytes", limit)
 	}
 	c.RawBody = body
 	if body, err = c.unpack(body); err != nil {
@@ -127,14 +127,14 @@ func (c *Call) unpack(body []byte) ([]byte, error) {
 			return nil, Invalid("body", "is not valid gzip, but Content-Encoding is gzip")
 		}
 		if len(body) > limit {
-			return nil, fsm.Refuse(bodyTooLarge, "the decompressed request body exceeds the limit of %d bytes", limit)
+			return nil, fsm.Refuse(BodyTooLarge, "the decompressed request body exceeds the limit of %d bytes", limit)
 		}
 	default:
 		c.HTTP.Response.Header.Set("Accept-Encoding", "gzip") // RFC 7694
-		return nil, fsm.Refuse(unsupportedMediaType, "unsupported Content-Encoding %.80q; send the body uncompressed or use gzip", coding)
+		return nil, fsm.Refuse(UnsupportedMediaType, "unsupported Content-Encoding %.80q; send the body uncompressed or use gzip", coding)
 	}
 	if bytes.HasPrefix(body, []byte("\xff\xfe")) || bytes.HasPrefix(body, []byte("\xfe\xff")) {
-		return nil, fsm.Refuse(unsupportedMediaType, "the request body is UTF-16; encode JSON as UTF-8")
+		return nil, fsm.Refuse(UnsupportedMediaType, "the request body is UTF-16; encode JSON as UTF-8")
 	}
 	return bytes.TrimPrefix(body, []byte("\ufeff")), nil
 }
@@ -149,7 +149,7 @@ func (c *Call) checkMedia() error {
 			return nil
 		}
 	}
-	return fsm.Refuse(unsupportedMediaType, "unsupported Content-Type %.80q; send application/json in UTF-8", kind)
+	return fsm.Refuse(UnsupportedMediaType, "unsupported Content-Type %.80q; send application/json in UTF-8", kind)
 }
 
 // decode reads the body into a struct. An empty body is an empty object.

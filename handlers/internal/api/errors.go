@@ -17,8 +17,8 @@ const (
 	IDTokenInvalid       fsm.Code = "ID_TOKEN_INVALID"
 	CallbackUnauthorized fsm.Code = "CALLBACK_UNAUTHORIZED"
 	MethodNotAllowed     fsm.Code = "METHOD_NOT_ALLOWED"
-	bodyTooLarge         fsm.Code = "BODY_TOO_LARGE"
-	unsupportedMediaType fsm.Code = "UNSUPPORTED_MEDIA_TYPE"
+	BodyTooLarge         fsm.Code = "BODY_TOO_LARGE"
+	UnsupportedMediaType fsm.Code = "UNSUPPORTED_MEDIA_TYPE"
 	RateLimited          fsm.Code = "RATE_LIMITED"
 	StorageFull          fsm.Code = fsm.StorageFull
 	InternalError        fsm.Code = "INTERNAL_ERROR"
@@ -33,7 +33,7 @@ var StatusOf = map[fsm.Code]int{
 	fsm.InsufficientCredits: 402,
 	fsm.ItemLimit:           403, fsm.RuleSlotLimit: 403, fsm.Forbidden: 403,
 	fsm.NotFound: 404, fsm.JobNotFound: 404, fsm.RuleNotFound: 404,
-	MethodNotAllowed: 405, bodyTooLarge: 413, unsupportedMediaType: 415,
+	MethodNotAllowed: 405, BodyTooLarge: 413, UnsupportedMediaType: 415,
 	fsm.JobInvalidTransition: 409, fsm.UploadIncomplete: 409, fsm.LeaseLost: 409, fsm.FeatureLevel: 409,
 	PositionGone: 410, fsm.IdempotencyMismatch: 422,
 	fsm.ConcurrencyLimit: 429, fsm.QueueFull: 429, RateLimited: 429,

@@ -1,6 +1,9 @@
 package presign
 
 import (
+	"context"
+	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -27,6 +30,18 @@ func (l Links) locate(v *fsm.View, key string) place {
 		return place{key: file.Location, external: true}
 	}
 	return place{key: key} // not moved yet
+}
+
+// Open reads a file of a job from the store that has it. It returns fs.ErrNotExist if there is none.
+func (l Links) Open(ctx context.Context, v *fsm.View, key string) (io.ReadCloser, error) {
+	if at := l.locate(v, key); at.external {
+		return l.objects.Outside().Open(ctx, at.key)
+	}
+	o, ok := v.Object(l.objects.Bucket(), key)
+	if !ok {
+		return nil, fs.ErrNotExist
+	}
+	return l.objects.Open(o, 0, o.Size)
 }
 
 // Input signs a download of an input. It also returns the input's key in the store that has it,

@@ -122,6 +122,15 @@ func (j Job) Items() []fsm.Item {
 	return j.View.Items(j.ID)
 }
 
+// Item returns one of the job's items. idx must be less than j.Total.
+func (j Job) Item(idx int) fsm.Item {
+	if j.ArchivedJob != nil {
+		return j.ArchivedJob.Items[idx]
+	}
+	it, _ := j.View.Item(j.ID, idx)
+	return it
+}
+
 // Steps gives the transitions of the job and its items, in order.
 func (j Job) Steps() iter.Seq[fsm.Event] {
 	if j.ArchivedJob != nil {

@@ -63,17 +63,35 @@ func Jobs(w io.Writer, page client.JobLines, chosen bool, now time.Time) {
 		Say(w, "No jobs yet. Apps create jobs with POST /jobs. Run `stoker demo` to see an example.")
 		return
 	}
-	t := Table(w, "job", "user", Spare("preset"), "status", Spare("done"), Spare("failed"), "items", "created", Spare("retry of"))
+	t := Table(w, "job", "user", Spare("preset"), "status", Spare("done"), Spare("failed"), "items", "created", Spare("duration"), Spare("retry of"))
 	for _, j := range page.Jobs {
 		t.Row(
 			j.JobID, j.UserID, j.Preset, j.Status, j.Progress.Done, j.Progress.Failed, j.Progress.Total,
-			Ago(&j.CreatedAt, now), j.RetryOf,
+			Ago(&j.CreatedAt, now), jobDuration(j), j.RetryOf,
 		)
 	}
 	t.Render()
 	if page.Next != "" {
 		Say(w, "More jobs are available. Continue with --cursor %s, or raise --limit.", page.Next)
 	}
+}
+
+// jobDuration returns the time from a job's creation to its end, or "" if the job is open.
+func jobDuration(j client.JobLine) string {
+	if !j.Status.Terminal() {
+		return ""
+	}
+	return Age(j.UpdatedAt.Sub(j.CreatedAt))
+}
+
+// JobCounts prints the number of jobs in each status.
+func JobCounts(w io.Writer, counts client.JobStatusCounts) {
+	t := Table(w, "status", "jobs")
+	for _, status := range []string{"created", "uploaded", "queued", "running", "done", "failed", "canceled"} {
+		t.Row(status, counts.Statuses[status])
+	}
+	t.Row("total", counts.Total)
+	t.Render()
 }
 
 // Job shows a job with its items.

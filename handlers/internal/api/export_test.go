@@ -1,7 +1,0 @@
-package api
-
-// Unexported names that the external tests use.
-const (
-	BodyTooLarge         = bodyTooLarge
-	UnsupportedMediaType = unsupportedMediaType
-)
