@@ -1,7 +1,8 @@
 // The pages of the dashboard, and the groups in which the navigation shows them.
 import { Audit } from '/admin/audit.js';
 import { Config } from '/admin/config.js';
-import { Job, Jobs } from '/admin/jobs.js';
+import { Job } from '/admin/job.js';
+import { Jobs } from '/admin/jobs.js';
 import { Overview } from '/admin/overview.js';
 import { Payments } from '/admin/payments.js';
 import { Queue } from '/admin/queue.js';

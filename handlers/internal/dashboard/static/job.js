@@ -1,0 +1,276 @@
+// The page of one job.
+import { html, useEffect, useRef } from '/admin/lib/preact-htm.js';
+import { change, get, getExact } from '/admin/api.js';
+import { duration } from '/admin/format.js';
+import { Items } from '/admin/job-items.js';
+import { Members, Progress, hasEnded, jobSeconds } from '/admin/job-parts.js';
+import { Timeline } from '/admin/job-timeline.js';
+import {
+  Act,
+  Badge,
+  Card,
+  Failure,
+  Long,
+  Table,
+  When,
+  link,
+  query,
+  span,
+  usePoll,
+  worker,
+} from '/admin/parts.js';
+import { t } from '/admin/words.js';
+import '/admin/words/jobs.js';
+
+// useChanges calls reload whenever the change feed reports an event of the job.
+function useChanges(id, reload) {
+  const latest = useRef(reload);
+  latest.current = reload;
+  useEffect(() => {
+    const feed = new EventSource('/admin/tail' + query({ job: id }));
+    let timer;
+    feed.addEventListener('change', () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => latest.current(), 100);
+    });
+    return () => {
+      feed.close();
+      clearTimeout(timer);
+    };
+  }, [id]);
+}
+
+async function loadJob(path) {
+  const [{ job }, { lines }, urls] = await Promise.all([
+    getExact(path),
+    get(path + '/log'),
+    get(path + '/pictures'),
+  ]);
+  const why = hasEnded(job) ? null : await get(path + '/why'); // an archived job has none
+  return { job, lines, urls, why };
+}
+
+/**
+ * Job is the page of one job.
+ * @param {{ id: string, may: { operate: boolean } }} props
+ */
+export function Job({ id, may }) {
+  const path = '/admin/jobs/' + encodeURIComponent(id);
+  const { value, error, again } = usePoll(() => loadJob(path), 15000, [id]);
+  useChanges(id, again);
+  if (value?.job.job_id !== id)
+    return html`
+      <h1 class="id">${id}</h1>
+      <${Failure} error=${error} />
+      ${
+        !error &&
+        html`
+          <p>${t('loading')}</p>
+        `
+      }
+    `;
+  const { job, lines, urls, why } = value;
+  return html`
+    <div class="job-heading">
+      <h1>
+        <span class="id">${id}</span>
+        ${' '}
+        <${Badge} of=${job.status} />
+      </h1>
+      <${Actions} job=${job} urls=${urls} path=${path} may=${may} reload=${again} />
+    </div>
+    <${Failure} error=${error} />
+    <dl class="cards job-facts">
+      <${Card} name=${t('progress')}><${Progress} of=${job.progress} /><//>
+      <${Card} name=${t('user')}>${link('users', job.user_id)}<//>
+      <${Card} name=${t('preset')}>${job.preset}<//>
+      <${Card} name=${t('price')}>${job.price}<//>
+      ${
+        hasEnded(job) &&
+        html`
+          <${Card} name=${t('jobs.duration')}>${duration(jobSeconds(job))}<//>
+        `
+      }
+      ${
+        job.retry_of &&
+        html`
+          <${Card} name=${t('retryof')}>${link('jobs', job.retry_of)}<//>
+        `
+      }
+      ${
+        job.from_job &&
+        html`
+          <${Card} name=${t('job.from')}>${link('jobs', job.from_job)}<//>
+        `
+      }
+    </dl>
+    <div class="beside">
+      <section>
+        <h2>${t('timeline')}</h2>
+        <${Timeline} job=${job} lines=${lines} />
+      </section>
+      <section>
+        <h2>${t('why')}</h2>
+        <${Explanation} job=${job} lines=${lines} why=${why} />
+        ${
+          job.archived &&
+          html`
+            <p><small>${t('job.archived')}</small></p>
+          `
+        }
+      </section>
+    </div>
+    ${
+      job.params &&
+      html`
+        <h2>${t('job.params')}</h2>
+        <div class="job-params"><${Members} of=${job.params} /></div>
+      `
+    }
+    <h2>${t('pictures')}</h2>
+    <${Items} key=${id} job=${job} urls=${urls} />
+    <h2>${t('history')}</h2>
+    <${History} lines=${lines} />
+  `;
+}
+
+function Actions({ job, urls, path, may, reload }) {
+  if (!hasEnded(job))
+    return html`
+      <${Act}
+        key="cancel"
+        label=${t('cancel')}
+        ask=${t('cancel.ask')}
+        danger
+        disabled=${!may.operate}
+        act=${() => change('POST', path + '/cancel').finally(reload)}
+      />
+    `;
+  const hasInputs = (item) => !item.input_key || urls.pictures[item.idx]?.input_url;
+  const retriable = job.items.filter((item) => item.status !== 'done' && hasInputs(item)).length;
+  if (retriable === 0 || job.archived) return null;
+  const retry = async () => {
+    location.hash = '#/jobs/' + (await change('POST', path + '/retry')).job_id;
+  };
+  return html`
+    <${Act}
+      key="retry"
+      label=${t('retry')}
+      ask=${`${t('retry.ask')} (${retriable})`}
+      disabled=${!may.operate}
+      act=${retry}
+    />
+  `;
+}
+
+// Explanation shows the items' errors, and why the job is waiting or has ended.
+function Explanation({ job, lines, why }) {
+  const errors = frequentErrors(job.items);
+  return html`
+    ${
+      errors.length > 0 &&
+      html`
+        <ul class="problems">
+          ${errors.map(
+            ([text, count]) => html`
+              <li key=${text} class="critical">
+                <strong>${count} ×</strong>
+                ${' '}
+                <${Long} text=${text} most=${400} />
+              </li>
+            `,
+          )}
+        </ul>
+      `
+    }
+    ${
+      why &&
+      html`
+        <${Waiting} why=${why} />
+      `
+    }
+    ${
+      !why &&
+      errors.length === 0 &&
+      html`
+        <p class="job-state">${job.status === 'done' ? t('why.nothing') : endingOf(lines)}</p>
+      `
+    }
+  `;
+}
+
+const Waiting = ({ why }) => html`
+  <div class="job-state">
+    <p class="reason">${why.reason}</p>
+    <ul>
+      ${
+        why.position > 0 &&
+        html`
+          <li>${t('position')}: ${why.position}</li>
+        `
+      }
+      ${
+        why.eta_s != null &&
+        html`
+          <li>${t('eta')}: ${span(why.eta_s)}</li>
+        `
+      }
+      ${why.leases.map(
+        (lease) => html`
+          <li>${t('items')} ${lease.items.join(', ')} ${t('holds')} ${worker(lease.worker)}</li>
+        `,
+      )}
+      ${
+        why.next_timer &&
+        html`
+          <li>
+            ${t('nexttimer')}:${' '}
+            <${When} at=${why.next_timer} />
+          </li>
+        `
+      }
+    </ul>
+  </div>
+`;
+
+// frequentErrors returns the ten most frequent errors of the items, as [text, count].
+function frequentErrors(items) {
+  const counts = new Map();
+  for (const { error } of items) if (error) counts.set(error, (counts.get(error) ?? 0) + 1);
+  return [...counts].sort((a, b) => b[1] - a[1]).slice(0, 10);
+}
+
+// endingOf returns who ended a job, and why.
+function endingOf(lines) {
+  const last = lines.findLast((line) => line.event.startsWith('job.'));
+  if (!last) return '';
+  return `${t('status.' + last.to, last.event)}: ${[last.by, last.detail].filter(Boolean).join(', ')}`;
+}
+
+function History({ lines }) {
+  const credits = ({ amount, balance }) =>
+    amount !== 0 && `${amount > 0 ? '+' : ''}${amount} → ${balance}`;
+  const rows = lines.map((line) => ({
+    key: `${line.index}.${line.ordinal}`,
+    cells: [
+      html`
+        <${When} at=${line.at} />
+      `,
+      line.event,
+      line.item ?? '',
+      line.by,
+      html`
+        <${Long} text=${line.detail} />
+        ${credits(line)}
+      `,
+    ],
+  }));
+  return html`
+    <${Table}
+      caption=${t('history')}
+      none=""
+      head=${[t('at'), t('event'), t('item'), t('by'), t('detail')]}
+      rows=${rows}
+    />
+  `;
+}
