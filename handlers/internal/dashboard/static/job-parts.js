@@ -24,7 +24,7 @@ export function Progress({ of: { done, failed, total } }) {
     ${
       failed > 0 &&
       html`
-        <span class="failed">${failed} ${t('status.failed', 'failed')}</span>
+        <span class="failed">· ${failed} ${t('status.failed', 'failed')}</span>
       `
     }
   `;
