@@ -4,6 +4,7 @@ import { change, get, getExact } from '/admin/api.js';
 import { t } from '/admin/words.js';
 import { duration, percent } from '/admin/format.js';
 import { Badge, Failure, Long, bytes, link, usePoll } from '/admin/parts.js';
+import { Thumbnail } from '/admin/thumbnail.js';
 
 const steps = ['upload', 'queue', 'run', 'result'];
 const stepOfStatus = { created: 0, uploaded: 0, queued: 1, running: 2, done: 4 };
@@ -191,12 +192,7 @@ function Item({ job, item, urls, progress }) {
       }
       ${(urls?.files ?? []).map(
         (file) => html`
-          <${Output}
-            key=${file.name}
-            job=${job}
-            file=${file}
-            preview=${file.key === item.output_key && item.preview_key ? urls.preview_url : ''}
-          />
+          <${Output} key=${file.name} job=${job} file=${file} item=${item} />
         `,
       )}
       ${
@@ -209,23 +205,21 @@ function Item({ job, item, urls, progress }) {
   `;
 }
 
-// Output shows the worker's preview of an image, and loads the original only on request.
-function Output({ file, preview }) {
-  const [source, setSource] = useState(preview);
+// Output shows a thumbnail of an image. The browser loads an original only through the link.
+function Output({ job, item, file }) {
+  const hasPreview = file.key === item.output_key && item.preview_key;
   const isImage = file.content_type.startsWith('image/');
   return html`
     <figure>
       ${
-        source &&
+        (hasPreview || isImage) &&
         html`
-          <img src=${source} alt=${file.name} />
-        `
-      }
-      ${
-        !source &&
-        isImage &&
-        html`
-          <button onClick=${() => setSource(file.url)}>${t('try.original')}</button>
+          <${Thumbnail}
+            job=${job.job_id}
+            item=${item.idx}
+            file=${hasPreview ? item.preview_key : file.key}
+            alt=${file.name}
+          />
         `
       }
       <figcaption>

@@ -55,7 +55,6 @@ addWords(
     'try.interrupted':
       'The job is waiting for uploads that this page is not sending. Cancel it, and choose the files again.',
     'try.attempt': 'attempt {n}',
-    'try.original': 'Show the original',
     'try.download': 'Download',
   },
   {
@@ -112,7 +111,6 @@ addWords(
     'try.interrupted':
       '작업이 업로드를 기다리고 있지만 이 페이지는 파일을 보내고 있지 않습니다. 작업을 취소하고 파일을 다시 선택하세요.',
     'try.attempt': '{n}번째 시도',
-    'try.original': '원본 보기',
     'try.download': '다운로드',
   },
 );
