@@ -49,13 +49,16 @@ const recentLayout = (span) => ({
   xAxis: { space: 90 },
 });
 
+// topOf returns the top of the value axis. Small counts get an axis without fractions.
+const topOf = (max) => Math.max(max * 1.15, Number.isInteger(max) ? 4 : 0);
+
 // dailyLayout shows one value for each UTC day. Values may be negative.
 const dailyLayout = () => ({
   height: 170,
   label: utcDate,
   scales: {
     x: { time: false, range: (u) => [u.data[0][0] - day / 2, u.data[0].at(-1) + day / 2] },
-    y: { range: (_, min, max) => [Math.min(min * 1.15, 0), max > 0 ? max * 1.15 : 1] },
+    y: { range: (_, min, max) => [Math.min(min * 1.15, 0), topOf(max ?? 0)] },
   },
   xAxis: {
     splits: dayTicks,
