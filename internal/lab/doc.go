@@ -7,6 +7,7 @@
 //   - judge: the model of what clients may see. variant: a program that differs in a few lines. faketime: one whose wall clock can be set.
 //   - campaign: load and faults on three real processes, with a verdict; `bench failover` and `bench queue-chaos` choose from its faults.
 //   - bench: `stoker bench …`, how fast it is, alone and beside other systems.
+//   - jobbench: the benchmarks of whole jobs. floor and peers: the systems that benchmarks compare with.
 //   - proof: `go run ./proof …`, whether what is promised holds. But for campaign, its commands are tests of the packages that they try,
 //     which it runs with what was asked for. powercut, disks that lose what was not synced, is such tests alone.
 //

@@ -18,8 +18,10 @@ type Check struct {
 	For      time.Duration `name:"for" default:"1500ms" help:"How long to measure each scenario."`
 	Rounds   int           `default:"2" help:"Rounds per scenario. The best ratio counts, because other load only lowers it."`
 	Least    float64       `default:"0.67" help:"Minimum fraction of the baseline ratio that passes."`
+	MostCPU  float64       `name:"most-cpu" default:"1.25" help:"Maximum multiple of the baseline CPU ratio of whole jobs that passes."`
+	Strict   bool          `help:"Fail if a whole-job ratio cannot be checked, instead of reporting NOT RUN."`
 	Baseline string        `type:"existingfile" metavar:"FILE" help:"File with baseline ratios (default: the built-in baseline)."`
-	Record   string        `type:"path" metavar:"FILE" help:"Record the ratios in this file instead of checking them. The file keeps the lowest value of each."`
+	Record   string        `type:"path" metavar:"FILE" help:"Record the ratios in this file instead of checking them. The file keeps the worst value of each."`
 	Binary   string        `type:"existingfile" metavar:"FILE" help:"Binary that the nodes run (default: this one)."`
 }
 
@@ -28,6 +30,11 @@ func (*Check) Help() string {
 	return `Runs each scenario briefly on three nodes with 64 clients, and on a no-op fasthttp server with the same response
 size. The best throughput ratio of the rounds is compared with the baseline, which is the lowest such ratio of
 several earlier runs. By default, exits with status 1 if a ratio is below two thirds of its baseline.
+
+It then runs bench job at both photo sizes. It fails if the CPU ratio to the floor is above --most-cpu times its
+baseline, or if the throughput ratio to PostgreSQL with SeaweedFS is below --least times its baseline. A size
+that fails is measured up to three times, and the best ratio counts. The comparisons need Linux, and the second
+needs PostgreSQL and SeaweedFS. Without them, a ratio is reported as NOT RUN.
 
 After an intended change in performance, delete the baseline file and run --record three times.
 
@@ -57,10 +64,19 @@ func (c *Check) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("bench check: %w", err)
 	}
+	jobRatios, err := c.measureJobs(ctx, recorded)
+	if err != nil {
+		return fmt.Errorf("bench check: %w", err)
+	}
 	if c.Record != "" {
+		for _, r := range jobRatios {
+			if r.notRun == nil {
+				now[r.name()] = r.value
+			}
+		}
 		return note(c.Record, now)
 	}
-	return c.judge(out, now, recorded)
+	return errors.Join(c.judge(out, now, recorded), c.judgeJobs(out, jobRatios, recorded))
 }
 
 func (c *Check) recorded() (ratios map[string]float64, err error) {
@@ -99,14 +115,14 @@ func (c *Check) measure(ctx context.Context) (now map[string]float64, err error)
 	return now, nil
 }
 
-// note keeps the least of what a file holds and what was measured; a file that is not there holds nothing.
+// note keeps the worst of what a file holds and what was measured; a file that is not there holds nothing.
 func note(path string, now map[string]float64) error {
 	noted := map[string]float64{}
 	if err := report.LoadJSON(path, &noted); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for name, is := range now {
-		if was, ok := noted[name]; !ok || is < was {
+		if was, ok := noted[name]; !ok || isWorse(name, is, was) {
 			noted[name] = is
 		}
 	}

@@ -8,6 +8,8 @@
 // measures what an item takes from its commit to a worker. [Objects] sends pictures through the object store and through another S3 server
 // beside it. [Growth] and [CatchUp] measure a large state. What strikes a cluster is in package campaign.
 //
+// Package jobbench measures whole jobs with their images, and package peers builds the systems to compare with.
+//
 // # Invariants
 //
 //   - A command prints figures it measured in this very run, and compares only figures of the same run: a machine's load
@@ -25,8 +27,5 @@
 //   - … a fluid model for fairness in the test, instead of the machine? The machine is the product. The fluid share is what it
 //     is compared with (Parekh and Gallager 1993: how far a packet system may fall behind generalized processor sharing).
 //   - … the other S3 server as a dependency? It is a program, and its module would become ours to upgrade.
-//   - … peers' client libraries as dependencies? They are larger than we are. Each peer is a folder in _peers with the source of
-//     one program, server and client, and is built as a module of its own when it is asked for. Its go.mod has another name
-//     here, for a folder with a go.mod cannot be embedded.
 //   - … a load generator from outside? It would have to know the worker's protocol, sessions and fences.
 package bench

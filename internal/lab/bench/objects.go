@@ -25,6 +25,7 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/internal/cli/local"
 	"github.com/akfldk1028/stoker/internal/lab/drive"
+	"github.com/akfldk1028/stoker/internal/lab/peers"
 	"github.com/akfldk1028/stoker/internal/lab/report"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
@@ -278,7 +279,7 @@ func bucket(ctx context.Context, r *rig.Rig) (ServerFigure, error) {
 // startVersitygw runs it with its files in the rig's folder. Without a program it installs one.
 func startVersitygw(ctx context.Context, r *rig.Rig, sys *system, program string) (s ServerFigure, err error) {
 	if program == "" {
-		if program, err = cached(ctx, strings.Replace(path.Base(versitygw), "@", "-", 1), sys.name, nil, versitygw); err != nil {
+		if program, err = peers.Install(ctx, strings.Replace(path.Base(versitygw), "@", "-", 1), sys.name, nil, versitygw); err != nil {
 			return s, fmt.Errorf("%w, or specify its binary with --peer", err)
 		}
 	}

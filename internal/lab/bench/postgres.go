@@ -5,17 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 
 	"github.com/akfldk1028/stoker/internal/lab/drive"
+	"github.com/akfldk1028/stoker/internal/lab/peers"
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
 
 const postgresName = "postgres"
 
-// postgres is the job service of _peers/postgres. It has Stoker's routes, so Stoker's client drives it.
+// postgres is the job service of package peers. It has Stoker's routes, so Stoker's client drives it.
 type postgres struct {
 	scenario string
 	rig      rig.Rig // only its client
@@ -51,16 +51,7 @@ func findPostgres(scenario string) (string, error) {
 	case runtime.GOOS != "linux":
 		return "", errors.New("--against postgres needs Linux")
 	}
-	path, err := exec.LookPath("initdb")
-	if err != nil {
-		versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // Debian keeps them out of PATH
-		if len(versions) == 0 {
-			return "", errors.New("--against postgres needs PostgreSQL 13 or later: install it (on Debian: apt-get install postgresql), or add the directory of its initdb to PATH")
-		}
-		path = versions[len(versions)-1]
-	}
-	path, err = filepath.EvalSymlinks(path)
-	return filepath.Dir(path), err
+	return peers.FindPostgres()
 }
 
 // prepare makes users and jobs as the scenario does for Stoker, and returns what each client does.

@@ -13,6 +13,8 @@ type Server struct {
 	Client, Peer string   // addresses that clients and other servers reach it at
 	Cluster      []string // name=address of all servers, for servers
 	Kind         string   `json:",omitempty"` // which variant of the peer it is
+	TempDir      string   `json:",omitempty"` // for data that cannot be in Dir; empty: the system's default
+	S3           string   `json:",omitempty"` // address of the S3 server that stores the images
 }
 
 // Load is what a peer's clients are to do.

@@ -6,6 +6,9 @@
 // phone then reads the job and downloads the previews and results. In the figures, an image is one
 // item: a photo, its result and its preview.
 //
+// [Job] compares Stoker with package floor, with a service on PostgreSQL and SeaweedFS, or with
+// another Stoker binary. [Sustained] runs the same load until ten times as many images are stored.
+//
 // # Invariants
 //
 //   - One load generator drives every system through the same routes.

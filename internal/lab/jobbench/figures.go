@@ -25,11 +25,31 @@ type Ratio struct {
 	Against    string        `json:"against"`
 	Throughput report.Spread `json:"images_per_s"`
 	CPU        report.Spread `json:"cpu_per_image"`
+
+	Target    string `json:"target,omitempty"` // empty if this comparison has none
+	TargetMet *bool  `json:"target_met,omitempty"`
+}
+
+// Targets for the median ratios, by photo size.
+var (
+	maxCPUOverFloor           = map[string]float64{"300kB": 1.6, "3MB": 1.25}
+	minThroughputOverPostgres = map[string]float64{"300kB": 1.5, "3MB": 1.5}
+)
+
+// withTarget returns the ratio with its target, if it has one.
+func (r Ratio) withTarget() Ratio {
+	if limit, ok := maxCPUOverFloor[r.Size]; ok && r.Against == floorName {
+		r.Target, r.TargetMet = fmt.Sprintf("CPU at most %g", limit), new(r.CPU.Median <= limit)
+	}
+	if limit, ok := minThroughputOverPostgres[r.Size]; ok && r.Against == postgresName {
+		r.Target, r.TargetMet = fmt.Sprintf("images/s at least %g", limit), new(r.Throughput.Median >= limit)
+	}
+	return r
 }
 
 // Print writes the tables.
 func (f *Figures) Print(out io.Writer) {
-	title := fmt.Sprintf("Whole jobs, %d phones, %d workers; median round of %d (%s)", f.Phones, f.Workers, f.Rounds, f.Machine)
+	title := fmt.Sprintf("Whole jobs, %d phones, %d workers, median round of %d\n%s", f.Phones, f.Workers, f.Rounds, f.Machine)
 	t := report.NewTable(out, title, "photo", "system", "jobs/s", "images/s", "CPU ms/image", "client CPU", "disk MB/image", "copy wait s")
 	for _, first := range f.firstRound() {
 		rounds := f.rounds(first.System, first.Size)
@@ -45,9 +65,17 @@ func (f *Figures) Print(out io.Writer) {
 	if len(f.Ratios) == 0 {
 		return
 	}
-	t = report.NewTable(out, "Stoker relative to the other system: median (min to max)", "photo", "against", "images/s", "CPU/image")
+	t = report.NewTable(out, "Stoker relative to the other system: median (min to max)", "photo", "against", "images/s", "CPU/image", "target")
 	for _, r := range f.Ratios {
-		t.AppendRow([]any{r.Size, r.Against, r.Throughput, r.CPU})
+		target := r.Target
+		switch {
+		case r.TargetMet == nil:
+		case *r.TargetMet:
+			target += ": met"
+		default:
+			target += ": MISSED"
+		}
+		t.AppendRow([]any{r.Size, r.Against, r.Throughput, r.CPU, target})
 	}
 	t.Render()
 }
@@ -63,7 +91,7 @@ func (f *Figures) computeRatios() {
 			Against:    other.System,
 			Throughput: report.Ratios(ours, theirs, func(m Measurement) float64 { return m.ImagesPerSecond }),
 			CPU:        report.Ratios(ours, theirs, func(m Measurement) float64 { return m.ServerCPU }),
-		})
+		}.withTarget())
 	}
 }
 

@@ -14,9 +14,13 @@ import (
 	"github.com/akfldk1028/stoker/internal/lab/rig"
 )
 
+// DefaultDir is the default of --dir. Unlike /tmp, it is on a disk on most systems.
+const DefaultDir = "/var/tmp"
+
 // Job is `stoker bench job`.
 type Job struct {
 	Size    []string      `default:"300kB,3MB" help:"Sizes of a photo and of its result."`
+	Against []string      `default:"none" enum:"floor,postgres,none" help:"Systems to compare with: floor, postgres (needs PostgreSQL and SeaweedFS), or none."`
 	For     time.Duration `name:"for" default:"8s" help:"How long the phones start jobs in each measurement (per system, size and round)."`
 	Rounds  int           `default:"3" help:"Number of rounds. Each round measures all systems in turn."`
 	Phones  int           `default:"16" help:"Number of phones. Each runs one job at a time."`
@@ -38,7 +42,12 @@ and reports. The phone reads the job and downloads the previews and results. Eve
 An image is one photo with its result and preview. Time and CPU are counted until all three copies of every
 upload exist. Each measurement starts new servers, and each ratio compares two measurements of one round.
 
-  stoker bench job
+  floor: three bare processes with jobs in memory, which hash each image once and sync three copies
+  postgres: a job service on three PostgreSQL servers, with three synced copies of each image in SeaweedFS
+
+The comparison shows whether Stoker meets its targets. A missed target does not change the exit status.
+
+  stoker bench job --against floor,postgres
   stoker bench job --size 300kB --before ./stoker-old       # the effect of a change
   stoker bench job --size 3MB --rounds 1 --profile prof && go tool pprof -top prof/stoker-3MB-*`
 }
@@ -46,6 +55,12 @@ upload exist. Each measurement starts new servers, and each ratio compares two m
 // Run measures and prints.
 func (j *Job) Run(ctx context.Context, out io.Writer) error {
 	return report.Measure(ctx, out, "job", j.JSON, j.Limit, j.Measure)
+}
+
+// CheckRequirements returns an error if this host lacks a disk or a program that the run needs.
+func (j *Job) CheckRequirements(ctx context.Context) error {
+	_, err := j.contenders(ctx)
+	return err
 }
 
 // contender is a system to measure.
@@ -60,12 +75,9 @@ func (j *Job) Measure(ctx context.Context) (*Figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := freeDiskSpace(j.Dir); err != nil {
+	contenders, err := j.contenders(ctx)
+	if err != nil {
 		return nil, err
-	}
-	contenders := []contender{{stokerName, stokerStarter(j.Binary)}}
-	if j.Before != "" {
-		contenders = append(contenders, contender{beforeName, stokerStarter(j.Before)})
 	}
 	figures := &Figures{Machine: rig.Machine(), Phones: j.Phones, Workers: j.Workers, Rounds: j.Rounds}
 	for _, w := range workloads {
@@ -85,21 +97,43 @@ func (j *Job) Measure(ctx context.Context) (*Figures, error) {
 	return figures, nil
 }
 
+// contenders returns Stoker and the systems to compare with. It fails if a program is missing.
+func (j *Job) contenders(ctx context.Context) ([]contender, error) {
+	if slices.Contains(j.Against, "none") && len(j.Against) > 1 {
+		return nil, errors.New("--against none cannot be combined with other systems")
+	}
+	if _, err := freeDiskSpace(j.Dir); err != nil {
+		return nil, err
+	}
+	all := []contender{{stokerName, stokerStarter(j.Binary)}}
+	if j.Before != "" {
+		all = append(all, contender{beforeName, stokerStarter(j.Before)})
+	}
+	if slices.Contains(j.Against, floorName) {
+		all = append(all, contender{floorName, startFloor})
+	}
+	if slices.Contains(j.Against, postgresName) {
+		programs, err := findPostgresPrograms(ctx)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, contender{postgresName, programs.start})
+	}
+	return all, nil
+}
+
 // workloads validates the flags and returns one workload per size.
 func (j *Job) workloads() ([]workload, error) {
-	if j.Phones < nodeCount || j.Workers < nodeCount {
-		return nil, fmt.Errorf("--phones and --workers must be at least %d, one per node", nodeCount)
-	}
 	if j.Rounds < 1 || j.For <= 0 || len(j.Size) == 0 {
 		return nil, errors.New("--rounds and --for must be positive, and --size must not be empty")
 	}
 	var workloads []workload
 	for _, text := range j.Size {
-		size, err := parseSize(text)
+		w, err := newWorkload(text, j.Phones, j.Workers)
 		if err != nil {
-			return nil, fmt.Errorf("--size: %w", err)
+			return nil, err
 		}
-		if w := (workload{size, j.Phones, j.Workers}); !slices.Contains(workloads, w) {
+		if !slices.Contains(workloads, w) {
 			workloads = append(workloads, w)
 		}
 	}

@@ -31,6 +31,17 @@ type workload struct {
 	phones, workers int
 }
 
+func newWorkload(size string, phones, workers int) (workload, error) {
+	if phones < nodeCount || workers < nodeCount {
+		return workload{}, fmt.Errorf("--phones and --workers must be at least %d, one per node", nodeCount)
+	}
+	photoSize, err := parseSize(size)
+	if err != nil {
+		return workload{}, fmt.Errorf("--size: %w", err)
+	}
+	return workload{photoSize, phones, workers}, nil
+}
+
 // load is the phones and workers of one system.
 type load struct {
 	system    *system

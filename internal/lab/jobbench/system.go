@@ -11,8 +11,10 @@ import (
 
 // Names of the measured systems.
 const (
-	stokerName = "stoker"
-	beforeName = "before"
+	stokerName   = "stoker"
+	beforeName   = "before"
+	floorName    = "floor"
+	postgresName = "postgres"
 )
 
 // system is a running job service with Stoker's routes.

@@ -3,11 +3,8 @@ package main
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
@@ -68,6 +65,9 @@ type request struct {
 	Preset    string
 	ItemCount int    `json:"item_count"`
 	WorkerID  string `json:"worker_id"`
+	MaxItems  int    `json:"max_items"`
+	WaitS     int    `json:"wait_s"`
+	Concepts  json.RawMessage
 	Results   []item
 	Users     int
 }
@@ -83,29 +83,40 @@ type answer struct {
 	CreatedAt time.Time       `json:"created_at,omitzero"`
 	ExpiresAt time.Time       `json:"expires_at,omitzero"`
 	Items     []item          `json:"items,omitzero"`
+	Uploads   []item          `json:"presigned_urls,omitzero"`
+	Downloads []item          `json:"download_urls,omitzero"`
+	Job       *answer         `json:"job,omitzero"`
 	Tokens    []string        `json:"tokens,omitzero"`
 }
 
 type item struct {
-	Idx       int    `json:"idx"`
-	Status    string `json:"status,omitzero"`
-	InputURL  string `json:"input_url,omitzero"`
-	OutputURL string `json:"output_url,omitzero"`
+	Idx        int    `json:"idx"`
+	Status     string `json:"status,omitzero"`
+	InputURL   string `json:"input_url,omitzero"`
+	OutputURL  string `json:"output_url,omitzero"`
+	PreviewURL string `json:"preview_url,omitzero"`
+	URL        string `json:"url,omitzero"`
 }
 
 type api struct {
 	db     *pgxpool.Pool
 	secret []byte // of users' tokens and of URLs, and the workers' token
-	host   string
+	store  *objectStore
 	parser *jwt.Parser
+	queued chan struct{} // wakes one waiting worker
 }
 
-func newAPI(db *pgxpool.Pool, secret []byte, host string) *api {
-	return &api{db, secret, host, jwt.NewParser(jwt.WithValidMethods([]string{"HS256"}), jwt.WithExpirationRequired())}
+func newAPI(db *pgxpool.Pool, secret []byte, s3Host string) *api {
+	parser := jwt.NewParser(jwt.WithValidMethods([]string{"HS256"}), jwt.WithExpirationRequired())
+	return &api{db, secret, newObjectStore(s3Host, secret), parser, make(chan struct{}, 1)}
 }
 
 func (a *api) serve(c *fasthttp.RequestCtx) {
 	out, err := a.route(c)
+	if errors.Is(err, errNoWork) {
+		c.SetStatusCode(fasthttp.StatusNoContent)
+		return
+	}
 	if err != nil {
 		c.Error(err.Error(), fasthttp.StatusBadRequest) // any error ends the benchmark
 		return
@@ -132,16 +143,24 @@ func (a *api) route(c *fasthttp.RequestCtx) (out answer, err error) {
 		if _, err := a.parser.ParseWithClaims(token, &who, func(*jwt.Token) (any, error) { return a.secret, nil }); err != nil {
 			return out, err
 		}
-		if c.IsPost() {
-			return a.create(who.Subject, in)
+		job, action, _ := strings.Cut(strings.TrimPrefix(path, "/jobs/"), "/")
+		switch {
+		case !c.IsPost():
+			return a.read(who.Subject, job)
+		case action == "confirm-upload":
+			return a.confirm(who.Subject, job)
+		case action == "execute":
+			return a.execute(who.Subject, job, in.Concepts)
 		}
-		return a.read(who.Subject, strings.TrimPrefix(path, "/jobs/"))
+		return a.create(who.Subject, in)
 	case !hmac.Equal([]byte(token), a.secret):
 		return out, errors.New("wrong token")
 	case path == "/queue/lease":
-		return a.lease(in.WorkerID)
+		return a.awaitLease(in)
 	case strings.HasPrefix(path, "/queue/leases/") && len(in.Results) == 1:
 		err = a.query(finishItem, strings.Split(path, "/")[3], in.Results[0].Idx).Scan(&out.Status, &out.Done)
+	case strings.HasPrefix(path, "/queue/leases/"):
+		return a.finish(strings.Split(path, "/")[3], in.Results)
 	case path == "/bench/users":
 		return a.users(in.Users)
 	case path == "/bench/queue":
@@ -165,7 +184,7 @@ func (a *api) create(user string, in request) (answer, error) {
 	}
 	err := a.query(createJob, user, in.Preset, in.ItemCount).Scan(&out.JobID)
 	for i := range in.ItemCount {
-		out.Items = append(out.Items, item{Idx: i, InputURL: a.presign("PUT", "inputs", &out, i)})
+		out.Uploads = append(out.Uploads, item{Idx: i, URL: a.store.presign("PUT", "inputs", &out, i)})
 	}
 	return out, err
 }
@@ -176,16 +195,17 @@ func (a *api) read(user, job string) (answer, error) {
 	var states []string
 	err := a.query(readJob, user, job).Scan(&out.Preset, &out.Status, &out.Done, &out.CreatedAt, &states)
 	for i, s := range states {
-		out.Items = append(out.Items, item{Idx: i, Status: s, InputURL: a.presign("PUT", "inputs", &out, i)})
+		out.Items = append(out.Items, item{Idx: i, Status: s})
+		switch s {
+		case "pending":
+			out.Uploads = append(out.Uploads, item{Idx: i, URL: a.store.presign("PUT", "inputs", &out, i)})
+		case "done":
+			out.Downloads = append(out.Downloads, item{
+				Idx: i, OutputURL: a.store.presign("GET", "outputs", &out, i), PreviewURL: a.store.presign("GET", "previews", &out, i),
+			})
+		}
 	}
-	return out, err
-}
-
-func (a *api) lease(worker string) (out answer, err error) {
-	var i int
-	err = a.query(leaseItem, worker).Scan(&out.LeaseID, &out.JobID, &i, &out.ExpiresAt, &out.UserID, &out.Preset, (*[]byte)(&out.Concepts))
-	out.Items = []item{{Idx: i, InputURL: a.presign("GET", "inputs", &out, i), OutputURL: a.presign("PUT", "outputs", &out, i)}}
-	return out, err
+	return answer{Job: &out}, err
 }
 
 func (a *api) users(n int) (out answer, err error) {
@@ -197,15 +217,4 @@ func (a *api) users(n int) (out answer, err error) {
 		}
 	}
 	return out, err
-}
-
-// presign does the work of AWS Signature Version 4 with a cached signing key.
-func (a *api) presign(method, folder string, of *answer, idx int) string {
-	now := time.Now().UTC().Format("20060102T150405Z")
-	path, scope := fmt.Sprintf("/pictures/%s/%s/%s/%d", folder, of.UserID, of.JobID, idx), now[:8]+"/auto/s3/aws4_request"
-	query := "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=bench%2F" + url.QueryEscape(scope) + "&X-Amz-Date=" + now + "&X-Amz-Expires=3600&X-Amz-SignedHeaders=host"
-	sum := sha256.Sum256([]byte(method + "\n" + path + "\n" + query + "\nhost:" + a.host + "\n\nhost\nUNSIGNED-PAYLOAD"))
-	mac := hmac.New(sha256.New, a.secret)
-	fmt.Fprintf(mac, "AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sum[:])
-	return fmt.Sprintf("http://%s%s?%s&X-Amz-Signature=%x", a.host, path, query, mac.Sum(nil))
 }

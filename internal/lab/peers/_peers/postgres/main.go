@@ -51,7 +51,7 @@ func serve(of drive.Server) error {
 		return err
 	}
 	// Not in of.Dir, which the account that root runs PostgreSQL as may not enter.
-	dir, err := os.MkdirTemp("", "stoker-bench-postgres-")
+	dir, err := os.MkdirTemp(of.TempDir, "stoker-bench-postgres-")
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,11 @@ func serve(of drive.Server) error {
 		return err
 	}
 	context.AfterFunc(ctx, func() { ln.Close() })
-	return (&fasthttp.Server{Handler: newAPI(db, secret, of.Client).serve, NoDefaultServerHeader: true}).Serve(ln)
+	api := newAPI(db, secret, cmp.Or(of.S3, of.Client))
+	if err := api.listen(ctx); err != nil {
+		return err
+	}
+	return (&fasthttp.Server{Handler: api.serve, NoDefaultServerHeader: true}).Serve(ln)
 }
 
 // settings leaves fsync and synchronous_commit on.
