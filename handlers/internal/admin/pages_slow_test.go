@@ -29,13 +29,16 @@ var (
 	pageRounds = flag.Int("pages.rounds", 31, "how often each request is timed")
 )
 
-// pageRequest is a GET request of a dashboard page. {user}, {job} and {yesterday} are replaced.
+// pageRequest is a GET request of a dashboard page. Names in braces are replaced.
 type pageRequest struct {
 	page, path string
 
 	// scans marks a filter without an index. It examines up to 5,000 rows, so it grows until the
 	// table has that many.
 	scans bool
+	// buckets is how many more totals the request may read as the time buckets at the start of its
+	// period fill up: 31 in each of three tiers, for each status.
+	buckets int64
 }
 
 // dashboardRequests lists what each page loads, with and without its filters. Add a new page here.
@@ -44,7 +47,11 @@ var dashboardRequests = []pageRequest{
 	{page: "overview", path: "/admin/history"},
 	{page: "jobs", path: "/admin/jobs?limit=50"},
 	{page: "jobs", path: "/admin/jobs?limit=50&status=failed"},
-	{page: "jobs", path: "/admin/jobs?limit=50&status=running", scans: true},
+	{page: "jobs", path: "/admin/jobs?limit=50&status=running"},
+	{page: "jobs", path: "/admin/jobs?limit=50&preset=seller"},
+	{page: "jobs", path: "/admin/jobs?limit=50&until={6-months-ago}"},
+	{page: "jobs", path: "/admin/job-counts"},
+	{page: "jobs", path: "/admin/job-counts?preset=interior&since={6-months-ago}", buckets: 2 * 3 * 31},
 	{page: "jobs", path: "/admin/jobs?limit=50&search=nothing", scans: true},
 	{page: "a job", path: "/admin/jobs/{job}"},
 	{page: "a job", path: "/admin/jobs/{job}/log"},
@@ -88,7 +95,7 @@ func TestSlowDashboardPages_RowsReadDoNotGrow(t *testing.T) {
 	small, large := startFilled(t, 600, 1200), startFilled(t, 7000, 14_000)
 	for _, request := range dashboardRequests {
 		few, many := small.rowsRead(request), large.rowsRead(request)
-		limit := few + few/4 + 10
+		limit := few + few/4 + 10 + request.buckets
 		if request.scans {
 			limit = 2*5000 + 600 // an index entry and a row each, and the errors of failed jobs
 		}
@@ -187,6 +194,7 @@ func startFilled(t testing.TB, users, jobs int) filledServer {
 	})
 	return filledServer{h, strings.NewReplacer(
 		"{user}", filledUserID(0), "{job}", filledJobID(jobs-1), "{yesterday}", now.AddDate(0, 0, -1).UTC().Format(time.RFC3339),
+		"{6-months-ago}", now.AddDate(0, -6, 0).UTC().Format(time.RFC3339),
 	)}
 }
 
