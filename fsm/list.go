@@ -166,8 +166,10 @@ func concatRows[V any](sequences ...iter.Seq[V]) iter.Seq[V] {
 	}
 }
 
-// signedKey encodes n so that negative numbers sort before positive ones.
-func signedKey(n int64) store.Key { return store.Uint(uint64(n) ^ 1<<63) }
+// sortable maps n to an unsigned number such that negative numbers sort before positive ones.
+func sortable(n int64) uint64 { return uint64(n) ^ 1<<63 }
+
+func signedKey(n int64) store.Key { return store.Uint(sortable(n)) }
 
 // lowerASCII ignores other letters, because an index key must not depend on a build's Unicode tables.
 func lowerASCII(text string) string {

@@ -44,11 +44,11 @@ type UserTotal struct {
 // only one index entry.
 var (
 	usersByCreated = indexBy(users, "users_by_plan_and_created", func(u User) store.Key {
-		return store.Str(u.Plan) + signedKey(u.CreatedAt)
+		return store.Str(u.Plan).Uint(sortable(u.CreatedAt))
 	})
 	usersByCredits = indexBy(users, "users_by_plan_and_credits", func(u User) store.Key {
-		return store.Str(u.Plan) + signedKey(u.Credits)
-	})
+		return store.Str(u.Plan).Uint(sortable(u.Credits))
+	}).WriteMostly()
 	userTotals = store.NewAggregate(users, "user_totals", func(u User) (store.Key, store.Sums) {
 		state := u.State()
 		if !u.livesHere() {

@@ -43,6 +43,13 @@ func NewIndex[V any](t *Table[V], name string, keys func(k Key, v V) []Key) *Ind
 	return x
 }
 
+// WriteMostly tunes the index for rows that move often and are seldom read. A move is only logged,
+// and the log is sorted by the next flush or read. Call it before the first Open. It returns x.
+func (x *Index[V]) WriteMostly() *Index[V] {
+	x.space.writeMostly = true
+	return x
+}
+
 // Pos is the position of a row: what ScanAfter and Backward take.
 func (x *Index[V]) Pos(indexKey, primary Key) Key { return indexKey + primary }
 
@@ -103,8 +110,11 @@ func (tx *Tx) moved(x *space, k Key, from, to []Key) {
 		return
 	}
 	for _, p := range from {
-		if !slices.Contains(to, p) {
-			tx.set(x, position(p, k), nil)
+		if slices.Contains(to, p) {
+			continue
+		}
+		if old := position(p, k); !x.writeMostly || !tx.live.appendToLog(x, old, nil) {
+			tx.set(x, old, nil)
 		}
 	}
 	for i, p := range to {

@@ -55,15 +55,21 @@ type loggedRow struct {
 	val []byte
 }
 
-// scan yields the rows in ascending order.
+// scan yields the rows in ascending order. A write-mostly index also logs tombstones, so that its
+// additions and removals of one key alternate. The last one counts.
 func (l *rowLog) scan(yield func(Key, []byte) bool) {
 	order := make([]int, len(l.rows))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int { return strings.Compare(string(l.rows[a].key), string(l.rows[b].key)) })
-	for _, i := range order {
-		if !yield(l.rows[i].key, l.rows[i].val) {
+	for len(order) > 0 {
+		key, first, last := l.rows[order[0]].key, order[0], order[0]
+		for len(order) > 0 && l.rows[order[0]].key == key {
+			first, last, order = min(first, order[0]), max(last, order[0]), order[1:]
+		}
+		cameAndWent := l.rows[first].val != nil && l.rows[last].val == nil
+		if !cameAndWent && !yield(key, l.rows[last].val) {
 			return
 		}
 	}
@@ -128,13 +134,20 @@ func (o *overlay) writable(s *space) *tree {
 
 // add is set of a row that no layer has.
 func (o *overlay) add(s *space, k Key, val []byte) {
+	if !o.appendToLog(s, k, val) {
+		o.set(s, k, val)
+	}
+}
+
+// appendToLog logs a new row, or the tombstone of an existing one. It does nothing and returns
+// false if the space has been read since the last flush.
+func (o *overlay) appendToLog(s *space, k Key, val []byte) bool {
 	t := o.tree(s)
 	switch {
 	case t == nil:
 		t = o.own(s, &tree{log: &rowLog{read: new(atomic.Bool)}})
 	case t.log == nil || t.log.read.Load():
-		o.set(s, k, val)
-		return
+		return false
 	case t.owner != o.id:
 		t = o.own(s, &tree{log: &rowLog{rows: t.log.rows, read: t.log.read}})
 	}
@@ -144,6 +157,7 @@ func (o *overlay) add(s *space, k Key, val []byte) {
 	t.log.rows = append(t.log.rows, loggedRow{k, val})
 	o.rows++
 	o.bytes += len(s.prefix) + len(k) + len(val) + rowCost
+	return true
 }
 
 func (o *overlay) set(s *space, k Key, val []byte) {

@@ -22,6 +22,8 @@ type space struct {
 	table  *space
 	derive func(k Key, raw []byte) []Key // the index keys of one record
 
+	writeMostly bool // see Index.WriteMostly
+
 	aggregate bool                  // the space holds an Aggregate's totals instead of positions
 	rollUp    func(group Key) []Key // see [Aggregate.RollUp]
 }
