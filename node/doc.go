@@ -6,7 +6,8 @@
 // the state that has seen what its [Consistency] says. [Node.WhileLeader] runs a
 // duty where the leader is. [Node.Handle] and [Node.Call] are the members' own
 // HTTP/2, on the cluster port. What a follower asks the leader for each request of
-// a client takes a cheaper connection to the same handlers (link.go).
+// a client takes a cheaper connection to the same handlers (link.go), and so do large bodies
+// ([Node.Stream]).
 //
 // # The way of a command
 //
@@ -222,4 +223,6 @@
 //     a member that refuses one needs no other treatment than one that is being dialled.
 //   - one connection for everything: pictures on their way between nodes would
 //     delay proposals, so Call has connections of its own.
+//   - HTTP/2 for images: net/http passes every frame between goroutines, and TLS writes every
+//     16 KiB separately. It remains the fallback, because it needs no connection per request.
 package node

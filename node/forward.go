@@ -60,9 +60,10 @@ func newClient(p *port) *http.Client {
 	}}
 }
 
-// newServer serves HTTP/2 on the port's lane.
+// newServer serves HTTP/2 and streams on the port's lane.
 func newServer(h http.Handler) *http.Server {
 	var protocols http.Protocols
+	protocols.SetHTTP1(true)
 	protocols.SetHTTP2(true)
 	return &http.Server{
 		Handler:   h,

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -21,7 +22,7 @@ import (
 )
 
 // port is the cluster port: one listener, TLS on every connection, and behind
-// it Raft's messages, links and HTTP/2, told apart by ALPN. It also dials the others,
+// it Raft's messages, links, streams and HTTP/2, told apart by ALPN. It also dials the others,
 // and knows every connection it ever made, so that close leaves none.
 type port struct {
 	ln        net.Listener
@@ -43,6 +44,8 @@ type port struct {
 	mu    sync.Mutex
 	conns map[*tracked]struct{} // nil once closed
 	links map[string]*link      // that this node has dialled, by member; nil while it dials or waits to
+
+	streams map[string]*streamPool // by member; under mu
 }
 
 var errPortClosed = errors.New("node: the cluster port is closed")
@@ -52,6 +55,7 @@ func newPort(c Config, ln net.Listener, r *roster, h http.Handler) *port {
 	p := &port{
 		ln: ln, id: c.TLS, handshake: c.Timing.Handshake, dialRaw: c.Dial, roster: r, log: c.Log, handler: h,
 		ctx: ctx, cancel: cancel, conns: map[*tracked]struct{}{}, links: map[string]*link{},
+		streams: map[string]*streamPool{},
 	}
 	p.raft = &lane{addr: memberAddr(c.ID), conns: make(chan net.Conn), done: ctx.Done()}
 	p.http = &lane{addr: memberAddr(c.ID), conns: make(chan net.Conn), done: ctx.Done()}
@@ -97,6 +101,8 @@ func (p *port) greet(conn *tls.Conn) {
 	case protoLink:
 		newLink(p.ctx, conn, conn.NetConn()).serve(p.handler, &state)
 		return
+	case protoStream:
+		c = newStreamConn(conn, func(*streamConn) {})
 	case protoRaft:
 		id, _ := pki.NodeID(state.PeerCertificates[0]) // the handshake has looked
 		to, c = p.raft.conns, &stallConn{Conn: conn, barred: func() bool { return p.roster.barred(id) }}
@@ -185,6 +191,9 @@ func (p *port) close() {
 type tracked struct {
 	net.Conn
 	port *port
+
+	writing sync.Mutex
+	batch   *bufio.Writer // nil except during streamConn.Write
 }
 
 func (c *tracked) Close() error {
@@ -276,6 +285,8 @@ const (
 	protoHTTP = "h2"
 	protoLink = "stoker-link/1"
 	protoJoin = "stoker-join/1" // who joins has no certificate yet
+
+	protoStream = "stoker-stream/1" // HTTP/1.1, see Node.Stream
 )
 
 // serverTLS takes only clients whose certificate the cluster's CA signed for the
@@ -283,7 +294,7 @@ const (
 // whose ClientCAs could not change under a listener; tickets are off, so that
 // every connection proves anew who it is.
 func serverTLS(i *Identity) *tls.Config {
-	protos := []string{protoRaft, protoHTTP, protoLink}
+	protos := []string{protoRaft, protoHTTP, protoLink, protoStream}
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             protos,
@@ -424,6 +435,9 @@ func (n *Node) probeOnce(ctx context.Context, member string) {
 	var r report
 	err := n.askInto(ctx, member, pathStatus+n.helloQuery(member), []byte(n.self.Addr), fsm.Decode, &r)
 	n.reach.recordProbe(member, time.Since(sent), err == nil)
+	if err != nil {
+		n.port.streamsTo(member).probeFailed(n.MemberDown(member))
+	}
 	if rejected, ok := errors.AsType[*conflictError](err); ok {
 		n.cfg.Exit(n.cloneError(rejected.body))
 	}
@@ -472,6 +486,16 @@ func (p *peers) get(member string) (heard, bool) {
 	defer p.mu.Unlock()
 	h, ok := p.last[member]
 	return h, ok && time.Since(h.at) <= p.fresh
+}
+
+// MemberDown reports whether another member has stopped responding to this node's status probes.
+// A member is not down before this node has run long enough to probe it.
+func (n *Node) MemberDown(id string) bool {
+	if id == n.cfg.ID || time.Since(n.began) <= n.peers.fresh {
+		return false
+	}
+	_, alive := n.peers.get(id)
+	return !alive
 }
 
 // forget drops what a member has said that is one no more.

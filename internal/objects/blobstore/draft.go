@@ -3,13 +3,16 @@ package blobstore
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/akfldk1028/stoker/internal/objects/s3err"
@@ -25,15 +28,18 @@ type Draft struct {
 	disk   *Disk
 	file   *os.File
 	limit  int64
-	sha256 hash.Hash
+	sha256 hash.Hash // nil in a copy that is verified by its CRC
+	crc    uint32
 	err    error // the first failed write or fsync; the draft can never be committed after it
 
 	mu    sync.Mutex
-	moved sync.Cond // size grew, or the draft was sealed or closed
+	moved sync.Cond // size reached a multiple of chunkSize, or the draft was sealed or closed
 	size  int64
 	state draftState
-	sum   []byte // once it is sealed
+	sum   []byte // the SHA-256, once it is sealed
 }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 type draftState int
 
@@ -84,11 +90,17 @@ func (w *Draft) Write(p []byte) (int, error) {
 	if from, to := w.size/step*step, (w.size+int64(n))/step*step; from < to {
 		store.StartWriteback(w.file, from, to)
 	}
-	w.sha256.Write(p[:n])
+	if w.sha256 != nil {
+		w.sha256.Write(p[:n])
+	}
+	w.crc = crc32.Update(w.crc, castagnoli, p[:n])
 	w.mu.Lock()
+	completesChunk := w.size%chunkSize+int64(n) >= chunkSize
 	w.size += int64(n)
 	w.mu.Unlock()
-	w.moved.Broadcast()
+	if completesChunk {
+		w.moved.Broadcast()
+	}
 	if err != nil {
 		w.err = w.disk.writeError("", err)
 	}
@@ -182,39 +194,50 @@ func (w *Draft) Close() {
 // and behind its last byte the 32 bytes of its SHA-256. That trailer is what
 // makes a cut stream and a finished one different to the receiver, also where
 // the length was announced wrongly.
-func (w *Draft) Follow() io.ReadCloser { return &follower{draft: w} }
+func (w *Draft) Follow() io.ReadCloser { return &follower{draft: w, trailerSize: trailerSize} }
 
 // errDraftClosed is what a follower sees of an upload that came to nothing.
 var errDraftClosed = errors.New("objects: the upload ended before it was complete")
 
+// follower reads a draft in whole chunks until it is sealed, so that a client's small writes do not
+// become small writes to the other members.
 type follower struct {
-	draft  *Draft
-	at     int64
-	closed bool // under draft.mu
+	draft       *Draft
+	trailerSize int64 // trailerSize or crcTrailerSize
+	at          int64
+	closed      bool // under draft.mu
 }
 
 func (f *follower) Read(p []byte) (int, error) {
 	w := f.draft
 	w.mu.Lock()
-	for f.at >= w.size && w.state == writing && !f.closed {
+	for f.at >= w.size-w.size%chunkSize && w.state == writing && !f.closed {
 		w.moved.Wait()
 	}
 	size, state, gone := w.size, w.state, f.closed
 	w.mu.Unlock()
-	switch {
-	case gone || state == closed:
+	if gone || state == closed {
 		return 0, errDraftClosed
-	case f.at < size:
-		n, err := w.file.ReadAt(p[:min(int64(len(p)), size-f.at)], f.at)
+	}
+	if state == writing {
+		size -= size % chunkSize
+	}
+	n := 0
+	if f.at < size {
+		var err error
+		n, err = w.file.ReadAt(p[:min(int64(len(p)), size-f.at)], f.at)
 		f.at += int64(n)
-		return n, err
+		if err != nil || state == writing || f.at < size {
+			return n, err
+		}
 	}
-	n := copy(p, w.sum[f.at-size:])
-	f.at += int64(n)
-	if n == 0 && len(p) > 0 {
-		return 0, io.EOF
+	trailer := binary.BigEndian.AppendUint32(slices.Clone(w.sum), w.crc)[:f.trailerSize]
+	copied := copy(p[n:], trailer[f.at-size:])
+	f.at += int64(copied)
+	if f.at == size+f.trailerSize {
+		return n + copied, io.EOF
 	}
-	return n, nil
+	return n + copied, nil
 }
 
 // Close wakes a Read that waits for the writer.

@@ -61,9 +61,7 @@ func (f *fetched) next() error {
 		f.member, f.from = f.from[0], f.from[1:]
 		ctx, cancel := context.WithCancel(context.Background())
 		f.cancel, f.watch = cancel, time.AfterFunc(fetchStall, cancel)
-		resp, err := f.peers.do(ctx, f.member, http.MethodGet, blobPath+string(f.blob), nil, func(req *http.Request) {
-			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", f.at, f.end-1))
-		})
+		resp, err := f.peers.get(ctx, f.member, f.blob, f.at, f.end)
 		if err == nil && resp.StatusCode != http.StatusPartialContent {
 			err = fmt.Errorf("%s responded to a range request with %s", f.member, resp.Status)
 			_ = resp.Body.Close()

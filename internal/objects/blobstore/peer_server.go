@@ -3,7 +3,9 @@ package blobstore
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"net/http"
@@ -13,11 +15,16 @@ import (
 	"github.com/akfldk1028/stoker/internal/objects/s3err"
 )
 
-// blobPath is where members exchange blobs on the cluster port.
-const blobPath = "/blob/"
+const (
+	// blobPath is where members exchange blobs on the cluster port. A PUT ends with the blob's
+	// SHA-256, which the receiver verifies: see Draft.Follow.
+	blobPath    = "/blob/"
+	trailerSize = sha256.Size
 
-// trailerSize is the length of the SHA-256 behind a blob's bytes: see Draft.Follow.
-const trailerSize = sha256.Size
+	// copyPath accepts a PUT that ends with the SHA-256 and the CRC-32C. The receiver verifies the CRC.
+	copyPath       = "/blob-copy/"
+	crcTrailerSize = sha256.Size + crc32.Size
+)
 
 // blobServer takes and gives copies over the cluster port, where mutual TLS has
 // let only members in.
@@ -31,7 +38,7 @@ func (s blobServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.Method {
 	case http.MethodPut:
-		s.answer(w, s.take(b, r))
+		s.answer(w, s.take(b, r, trailerSize))
 	case http.MethodGet, http.MethodHead:
 		s.give(w, r, b)
 	case http.MethodDelete:
@@ -39,6 +46,15 @@ func (s blobServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		http.Error(w, "the method must be PUT, GET, HEAD or DELETE", http.StatusMethodNotAllowed)
 	}
+}
+
+func (s blobServer) serveCopy(w http.ResponseWriter, r *http.Request) {
+	b, ok := ParseBlob(strings.TrimPrefix(r.URL.Path, copyPath))
+	if !ok {
+		http.Error(w, "invalid blob name", http.StatusBadRequest)
+		return
+	}
+	s.answer(w, s.take(b, r, crcTrailerSize))
 }
 
 func (s blobServer) answer(w http.ResponseWriter, err error) {
@@ -68,36 +84,46 @@ func (s blobServer) give(w http.ResponseWriter, r *http.Request, b Blob) {
 	http.ServeContent(w, r, "", time.Time{}, f)
 }
 
-// take stores a copy and returns when it is durable. The sender is believed
-// nothing: the bytes are hashed here and compared with the hash behind them.
-func (s blobServer) take(b Blob, r *http.Request) error {
-	size := r.ContentLength - trailerSize
+// take stores a copy and returns when it is durable. It verifies the bytes against the trailer of
+// trailerLength bytes that follows them.
+func (s blobServer) take(b Blob, r *http.Request, trailerLength int64) error {
+	size := r.ContentLength - trailerLength
 	if size < 0 {
-		return s3err.New(s3err.MissingContentLength, "a blob copy requires a Content-Length that includes its SHA-256")
+		return s3err.New(s3err.MissingContentLength, "a blob copy requires a Content-Length that includes its checksum")
 	}
 	w, err := s.disk.Create(size, size)
 	if err != nil {
 		return err
 	}
 	defer w.Close()
-	if err := copyExactly(w, r.Body, size); err != nil {
+	if trailerLength == crcTrailerSize {
+		w.sha256 = nil
+	}
+	if err := copyExactly(w, fullReader{r.Body}, size); err != nil {
 		return err
 	}
-	var trailer [trailerSize]byte
-	if _, err := io.ReadFull(r.Body, trailer[:]); err != nil {
-		return s3err.New(s3err.IncompleteBody, "the blob copy is missing its SHA-256 trailer: %v", err)
+	trailer := make([]byte, trailerLength)
+	if _, err := io.ReadFull(r.Body, trailer); err != nil {
+		return s3err.New(s3err.IncompleteBody, "the blob copy is missing its checksum trailer: %v", err)
 	}
-	if !bytes.Equal(w.Sum(), trailer[:]) {
-		return s3err.New(s3err.BadDigest, "the blob copy does not match its SHA-256 trailer")
+	if !w.matches(trailer) {
+		return s3err.New(s3err.BadDigest, "the blob copy does not match its checksum trailer")
 	}
-	w.Seal()
 	if err := w.Commit(b); !errors.Is(err, errExists) {
 		return err
 	}
 	// The same copy may be here already: an answer was lost and the sender tries again.
-	f, _, err := OpenIntact(s.disk.dir, b, trailer[:])
+	f, _, err := OpenIntact(s.disk.dir, b, trailer[:sha256.Size])
 	if err != nil {
 		return s3err.New(s3err.BadDigest, "a different blob with this name exists: %v", err)
 	}
 	return f.Close()
+}
+
+// matches reports whether the draft has the checksum in a copy's trailer.
+func (w *Draft) matches(trailer []byte) bool {
+	if w.sha256 == nil {
+		return w.crc == binary.BigEndian.Uint32(trailer[sha256.Size:])
+	}
+	return bytes.Equal(w.Sum(), trailer)
 }

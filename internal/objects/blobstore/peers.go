@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
+	"github.com/akfldk1028/stoker/node"
 )
 
 const (
@@ -25,10 +26,14 @@ const (
 	distrust = 10 * time.Second
 )
 
+// caller sends a request to a member's cluster port.
+type caller func(ctx context.Context, member string, req *http.Request) (*http.Response, error)
+
 // peers are the other members, as places for copies.
 type peers struct {
 	others func() []string
-	call   func(ctx context.Context, member string, req *http.Request) (*http.Response, error)
+	call   caller
+	stream caller                   // for the bytes of blobs; after node.ErrNoStream, call is used
 	down   func(member string) bool // nil: no member is known to be down
 
 	mu     sync.Mutex
@@ -82,6 +87,52 @@ func (p *peers) note(member string, err error) {
 
 // do sends a member a request and turns all but a 2xx into an error.
 func (p *peers) do(ctx context.Context, member, method, path string, body io.Reader, prepare func(*http.Request)) (*http.Response, error) {
+	return p.call.do(ctx, member, method, path, body, prepare)
+}
+
+// get requests a range of a blob from a member.
+func (p *peers) get(ctx context.Context, member string, b Blob, from, to int64) (*http.Response, error) {
+	setRange := func(req *http.Request) { req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", from, to-1)) }
+	resp, err := p.stream.do(ctx, member, http.MethodGet, blobPath+string(b), nil, setRange)
+	if errors.Is(err, node.ErrNoStream) {
+		return p.do(ctx, member, http.MethodGet, blobPath+string(b), nil, setRange)
+	}
+	return resp, err
+}
+
+// put sends a draft of size bytes to a member while it is being written, and returns when the
+// member's copy is durable. Every version that accepts streams also serves copyPath.
+func (p *peers) put(ctx context.Context, member string, w *Draft, b Blob, size int64) error {
+	err := p.stream.put(ctx, member, copyPath+string(b), w, size, crcTrailerSize)
+	if errors.Is(err, node.ErrNoStream) {
+		return p.call.put(ctx, member, blobPath+string(b), w, size, trailerSize)
+	}
+	return err
+}
+
+func (call caller) put(ctx context.Context, member, path string, w *Draft, size, trailer int64) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	open := func() (io.ReadCloser, error) {
+		body := &follower{draft: w, trailerSize: trailer}
+		// net/http does not return from a canceled request while it waits for the body.
+		context.AfterFunc(ctx, func() { _ = body.Close() })
+		return body, nil
+	}
+	body, _ := open()
+	resp, err := call.do(ctx, member, http.MethodPut, path, body, func(req *http.Request) {
+		req.ContentLength = size + trailer
+		// With these two, net/http repeats the request if the member has closed an idle connection.
+		req.GetBody = open
+		req.Header["Idempotency-Key"] = nil
+	})
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
+func (call caller) do(ctx context.Context, member, method, path string, body io.Reader, prepare func(*http.Request)) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+member+path, body)
 	if err != nil {
 		return nil, err
@@ -89,7 +140,7 @@ func (p *peers) do(ctx context.Context, member, method, path string, body io.Rea
 	if prepare != nil {
 		prepare(req)
 	}
-	resp, err := p.call(ctx, member, req)
+	resp, err := call(ctx, member, req)
 	if err != nil {
 		return nil, err
 	}
@@ -140,9 +191,7 @@ func (p *peers) deliver(ctx context.Context, w *Draft, b Blob, size int64) *deli
 	go func() {
 		defer close(d.done)
 		d.member, d.err = p.race(ctx, d.sealed, p.order(b, p.others()), func(ctx context.Context, member string) error {
-			body := w.Follow()
-			defer body.Close()
-			return p.tell(ctx, member, http.MethodPut, blobPath+string(b), body, func(req *http.Request) { req.ContentLength = size + trailerSize })
+			return p.put(ctx, member, w, b, size)
 		})
 	}()
 	return d

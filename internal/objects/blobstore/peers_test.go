@@ -35,7 +35,7 @@ func startOthers(t *testing.T, handlers map[string]http.Handler) (*others, *peer
 	for id, h := range handlers {
 		o.disks[id] = openDisk(t)
 		if h == nil {
-			h = blobServer{o.disks[id]}
+			h = serveBlobs(o.disks[id])
 		}
 		s := httptest.NewUnstartedServer(h)
 		s.EnableHTTP2 = true
@@ -43,7 +43,19 @@ func startOthers(t *testing.T, handlers map[string]http.Handler) (*others, *peer
 		t.Cleanup(s.Close)
 		o.servers[id], ids = s, append(ids, id)
 	}
-	return o, &peers{others: func() []string { return ids }, call: o.call}
+	return o, o.peers(ids...)
+}
+
+func (o *others) peers(ids ...string) *peers {
+	return &peers{others: func() []string { return ids }, call: o.call, stream: o.call}
+}
+
+// serveBlobs serves both paths of a member.
+func serveBlobs(disk *Disk) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle(blobPath, blobServer{disk})
+	mux.HandleFunc("PUT "+copyPath, blobServer{disk}.serveCopy)
+	return mux
 }
 
 func (o *others) call(ctx context.Context, member string, req *http.Request) (*http.Response, error) {
@@ -94,11 +106,11 @@ func TestPeers_CopyWhileReceiving(t *testing.T) {
 		t.Errorf("%s holds %q", member, got)
 	}
 	// An answer that was lost: the sender asks again and is told yes.
-	if _, err := send(t, &peers{others: func() []string { return []string{member} }, call: o.call}, someBlob, "one two three"); err != nil {
+	if _, err := send(t, o.peers(member), someBlob, "one two three"); err != nil {
 		t.Errorf("again: %v", err)
 	}
 	// The same name with other bytes is refused and changes nothing.
-	if _, err := send(t, &peers{others: func() []string { return []string{member} }, call: o.call}, someBlob, "one two THREE"); err == nil {
+	if _, err := send(t, o.peers(member), someBlob, "one two THREE"); err == nil {
 		t.Error("a blob was replaced")
 	}
 	if got := read(t, o.disks[member], someBlob); got != "one two three" {
@@ -150,7 +162,7 @@ func TestPeers_BrokenOff(t *testing.T) {
 		"n2": http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			defer close(ended)
 			close(begun)
-			blobServer{disk}.ServeHTTP(w, r)
+			serveBlobs(disk).ServeHTTP(w, r)
 		}),
 	})
 	w, err := openDisk(t).Create(50, 50)

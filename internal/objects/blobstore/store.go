@@ -73,13 +73,14 @@ func New(n *node.Node, cfg Config) (*Store, error) {
 		disk.free = cfg.FreeSpace
 	}
 	s := &Store{cfg: cfg, node: n, disk: disk, metrics: newMetrics(n.Metrics())}
-	s.peers = &peers{others: s.others, call: n.Call, down: n.MemberDown}
+	s.peers = &peers{others: s.others, call: n.Call, stream: n.Stream, down: n.MemberDown}
 	s.growth.path = cfg.GrowthFile
 	if err := s.growth.load(); err != nil {
 		cfg.Log.Warn("cannot load the growth history of image storage; starting with an empty one", "err", err)
 	}
 	s.tender = newTender(s)
 	n.Handle(blobPath, blobServer{disk})
+	n.Handle("PUT "+copyPath, http.HandlerFunc(blobServer{disk}.serveCopy))
 	n.Handle("GET "+statusPath, http.HandlerFunc(s.serveStatus))
 	n.Handle("POST "+scrubPath, http.HandlerFunc(s.serveScrub))
 	n.Handle("POST "+suspectPath, http.HandlerFunc(s.serveSuspect))

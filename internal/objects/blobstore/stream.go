@@ -8,8 +8,10 @@ import (
 	"github.com/akfldk1028/stoker/internal/objects/s3err"
 )
 
-// buffer is what one stream holds of a body at a time.
-type buffer [256 << 10]byte
+// chunkSize is how much of a body one stream holds at a time.
+const chunkSize = 256 << 10
+
+type buffer [chunkSize]byte
 
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
@@ -34,6 +36,12 @@ func copyExactly(w io.Writer, r io.Reader, size int64) error {
 	}
 	return nil
 }
+
+// fullReader fills the buffer of each Read. TLS returns 16 KiB at a time, and a write to a file of
+// that size costs several times as much per byte.
+type fullReader struct{ io.Reader }
+
+func (r fullReader) Read(p []byte) (int, error) { return io.ReadFull(r.Reader, p) }
 
 // copyWhole copies a body of size bytes to its end. A body that says at its end
 // that it was not the right one, or that has more, is refused.
