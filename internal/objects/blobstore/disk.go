@@ -34,6 +34,9 @@ type Disk struct {
 	durable sync.Map                        // folders whose own names are synced
 	flying  sync.Map                        // blobs that are not to be collected, see hold
 
+	arriving arrivals
+	recent   recentCommits
+
 	fsyncDir    func(dir string) error
 	fault       atomic.Pointer[writeFault] // nil while the directory is writable
 	writeErrors atomic.Int64
@@ -166,6 +169,9 @@ func (d *Disk) folder(b Blob) (string, error) {
 // syncExisting makes a blob durable that the caller has found and not written. Its writer may
 // have been killed before the last fsync, or it may be an operator's copy.
 func (d *Disk) syncExisting(b Blob) error {
+	if d.recent.has(b) {
+		return nil
+	}
 	f, _, err := d.Open(b)
 	if err != nil {
 		return fmt.Errorf("objects: %w", err)

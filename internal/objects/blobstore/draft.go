@@ -32,6 +32,8 @@ type Draft struct {
 	crc    uint32
 	err    error // the first failed write or fsync; the draft can never be committed after it
 
+	nameRemoved bool
+
 	mu    sync.Mutex
 	moved sync.Cond // size reached a multiple of chunkSize, or the draft was sealed or closed
 	size  int64
@@ -133,6 +135,7 @@ func (w *Draft) Commit(b Blob) error {
 	if w.err != nil {
 		return w.err
 	}
+	w.disk.recent.remove(b)
 	dir, err := w.link(b)
 	if errors.Is(err, errExists) {
 		return cmp.Or(w.disk.syncExisting(b), err)
@@ -147,6 +150,8 @@ func (w *Draft) Commit(b Blob) error {
 		w.disk.untrusted.Store(b, true)
 		return errors.Join(w.disk.writeError(b, err), w.disk.Remove(b))
 	}
+	w.disk.recent.add(b)
+	w.removeName() // followers may keep the draft open for a while
 	return nil
 }
 
@@ -185,8 +190,16 @@ func (w *Draft) Close() {
 	w.mu.Unlock()
 	w.moved.Broadcast()
 	if !again {
+		w.removeName()
+		_ = w.file.Close() // Commit's fsync has reported any write error
+	}
+}
+
+// removeName removes the file from the drafts directory, once.
+func (w *Draft) removeName() {
+	if !w.nameRemoved {
+		w.nameRemoved = true
 		_ = w.disk.removeDraft(w.file.Name()) // the disk records a failure and tries again
-		_ = w.file.Close()                    // Commit's fsync has reported any write error
 	}
 }
 

@@ -91,6 +91,7 @@ func (s blobServer) take(b Blob, r *http.Request, trailerLength int64) error {
 	if size < 0 {
 		return s3err.New(s3err.MissingContentLength, "a blob copy requires a Content-Length that includes its checksum")
 	}
+	defer s.disk.arriving.begin(b)()
 	w, err := s.disk.Create(size, size)
 	if err != nil {
 		return err

@@ -10,21 +10,15 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/node"
 )
 
-const (
-	// hedgeAfter is how long a copy may take once the body is complete before
-	// another member gets one too.
-	hedgeAfter = 2 * time.Second
-	// deliverWithin bounds the wait for a copy once the body is complete.
-	deliverWithin = 10 * time.Second
-	// distrust is how long a member that failed is asked last.
-	distrust = 10 * time.Second
-)
+// distrust is how long a member that failed is asked last.
+const distrust = 10 * time.Second
 
 // caller sends a request to a member's cluster port.
 type caller func(ctx context.Context, member string, req *http.Request) (*http.Response, error)
@@ -35,6 +29,8 @@ type peers struct {
 	call   caller
 	stream caller                   // for the bytes of blobs; after node.ErrNoStream, call is used
 	down   func(member string) bool // nil: no member is known to be down
+
+	late atomic.Int32 // deliveries that have outlived their uploads
 
 	mu     sync.Mutex
 	failed map[string]time.Time
@@ -56,19 +52,23 @@ func (p *peers) downLast(members []string) []string {
 	return append(up, down...)
 }
 
-// order lists members, those that failed lately or are down last. Which of the good ones is
-// first depends on the blob, so that copies spread evenly.
+// order lists members, with those that failed lately or are down last. The others are in the order
+// in which repair assigns copies (see due), so an upload and repair choose the same members.
 func (p *peers) order(b Blob, members []string) []string {
-	members = slices.Sorted(slices.Values(members))
-	if n := len(members); n > 1 {
-		turn := int(b[0]) % n
-		members = append(members[turn:n:n], members[:turn]...)
-	}
+	members = slices.SortedFunc(slices.Values(members), byRank(fsm.Object{Upload: b.upload()}))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	bad := func(i int) bool { return time.Since(p.failed[members[i]]) < distrust }
 	sort.SliceStable(members, func(i, j int) bool { return !bad(i) && bad(j) })
 	return p.downLast(members)
+}
+
+// countTrusted returns how many of the members are up and have not failed lately.
+func (p *peers) countTrusted(members []string) int {
+	up := slices.DeleteFunc(slices.Clone(members), p.isDown)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(slices.DeleteFunc(up, func(member string) bool { return time.Since(p.failed[member]) < distrust }))
 }
 
 // note remembers how a call to a member went.
@@ -171,94 +171,6 @@ type declined struct {
 }
 
 func (d *declined) Error() string { return d.said }
-
-// delivery is a blob on its way to another member while it still comes in, so
-// that two copies take the time of one.
-type delivery struct {
-	stop   context.CancelFunc
-	sealed chan struct{} // closed when the body is complete
-	done   chan struct{} // closed when member or err is set
-	member string
-	err    error
-}
-
-// deliver starts a copy of a draft of size bytes. The first member that has it
-// durably wins; a member that fails, or takes too long after the body is
-// complete, is joined by the next.
-func (p *peers) deliver(ctx context.Context, w *Draft, b Blob, size int64) *delivery {
-	ctx, cancel := context.WithCancel(ctx)
-	d := &delivery{stop: cancel, sealed: make(chan struct{}), done: make(chan struct{})}
-	go func() {
-		defer close(d.done)
-		d.member, d.err = p.race(ctx, d.sealed, p.order(b, p.others()), func(ctx context.Context, member string) error {
-			return p.put(ctx, member, w, b, size)
-		})
-	}()
-	return d
-}
-
-// wait says that the body is complete and gives the member that has the copy.
-func (d *delivery) wait() (string, error) {
-	close(d.sealed)
-	<-d.done
-	return d.member, d.err
-}
-
-// errOvertaken is noted for a member that had not stored a copy when a later one had.
-var errOvertaken = errors.New("objects: another member stored the copy first")
-
-// race asks members in order until one succeeds. Before sealed is closed only a
-// failure brings in the next member: a slow client is not the member's fault.
-func (p *peers) race(ctx context.Context, sealed <-chan struct{}, members []string, ask func(context.Context, string) error) (string, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // the losers
-	type answer struct {
-		member string
-		err    error
-	}
-	answers := make(chan answer, len(members))
-	errs := []error{errors.New("objects: no other member stored a copy")}
-	asked, failed := 0, 0
-	next := func() {
-		if asked < len(members) {
-			member := members[asked]
-			asked++
-			go func() { answers <- answer{member, ask(ctx, member)} }()
-		}
-	}
-	var hedge, deadline <-chan time.Time
-	next()
-	for failed < len(members) {
-		select {
-		case a := <-answers:
-			if ctx.Err() == nil {
-				p.note(a.member, a.err)
-			}
-			if a.err == nil {
-				// Members that were asked earlier have failed or were too slow. Without this, every
-				// upload would wait for a silent member until the probes declare it down.
-				for _, overtaken := range members[:slices.Index(members, a.member)] {
-					p.note(overtaken, errOvertaken)
-				}
-				return a.member, nil
-			}
-			failed++
-			errs = append(errs, fmt.Errorf("copy to %s: %w", a.member, a.err))
-			next()
-		case <-sealed:
-			sealed = nil
-			hedge, deadline = time.After(hedgeAfter), time.After(deliverWithin)
-		case <-hedge:
-			next()
-			hedge = time.After(hedgeAfter)
-		case <-deadline:
-			return "", errors.Join(append(errs, errors.New("timed out waiting for the other members"))...)
-		case <-ctx.Done():
-			return "", ctx.Err()
-		}
-	}
-	return "", errors.Join(errs...)
-}
 
 // holders lists the other members, those first that are recorded to hold the blob; who
 // is not in the record may have a copy by now.

@@ -82,16 +82,22 @@ func send(t *testing.T, p *peers, b Blob, pieces ...string) (string, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer w.Close()
-	d := p.deliver(t.Context(), w, b, int64(len(body)))
-	defer d.stop()
+	d := p.deliver(t.Context(), w, b, int64(len(body)), 1)
+	defer d.close()
 	for _, piece := range pieces {
 		if _, err := io.WriteString(w, piece); err != nil {
 			t.Fatal(err)
 		}
 	}
 	w.Seal()
-	return d.wait()
+	holders, err := d.wait()
+	return strings.Join(holders, " "), err
+}
+
+// raceForOne runs a race for one copy, and returns the winner.
+func raceForOne(ctx context.Context, p *peers, sealed chan struct{}, members []string, send func(context.Context, string) error) (winner string, err error) {
+	err = p.race(ctx, sealed, members, 1, send, func(member string) { winner = member })
+	return winner, err
 }
 
 var someBlob = NameBlob("photos", photo, "u1")
@@ -132,7 +138,7 @@ func TestPeers_FallBack(t *testing.T) {
 	broken := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Error(w, "no", 500) })
 	o, p := startOthers(t, map[string]http.Handler{"n2": broken, "n3": nil})
 	for i := range 4 { // whichever is asked first
-		b := NameBlob("photos", fmt.Sprint(i), "u1")
+		b := NameBlob("photos", photo, fmt.Sprint("u", i))
 		if member, err := send(t, p, b, "body"); err != nil || member != "n3" {
 			t.Errorf("copy on %q, %v", member, err)
 		}
@@ -169,13 +175,12 @@ func TestPeers_BrokenOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := p.deliver(t.Context(), w, someBlob, 50)
+	d := p.deliver(t.Context(), w, someBlob, 50, 1)
 	if _, err := io.WriteString(w, strings.Repeat("x", 50)); err != nil { // all bytes, never sealed
 		t.Fatal(err)
 	}
 	<-begun
-	d.stop()
-	w.Close()
+	d.close()
 	<-d.done
 	<-ended
 	if got := files(t, disk); len(got) != 0 {
@@ -259,7 +264,7 @@ func TestRace(t *testing.T) {
 				}
 				start := time.Now()
 				p := &peers{}
-				got, err := p.race(t.Context(), sealed, members, func(ctx context.Context, m string) error { return e.do[m](ctx) })
+				got, err := raceForOne(t.Context(), p, sealed, members, func(ctx context.Context, m string) error { return e.do[m](ctx) })
 				if got != e.want || (err == nil) != (e.want != "") {
 					t.Errorf("%q, %v", got, err)
 				}
@@ -288,8 +293,8 @@ func TestRace_SilentMemberDelaysOneUpload(t *testing.T) {
 		}
 		start := time.Now()
 		for i := range 20 {
-			order := p.order(NameBlob("photos", fmt.Sprint(i), "u1"), []string{"healthy", "silent"})
-			if got, err := p.race(t.Context(), sealed, order, ask); got != "healthy" {
+			order := p.order(NameBlob("photos", photo, fmt.Sprint("u", i)), []string{"healthy", "silent"})
+			if got, err := raceForOne(t.Context(), p, sealed, order, ask); got != "healthy" {
 				t.Fatalf("upload %d went to %q, %v", i, got, err)
 			}
 		}
@@ -306,7 +311,7 @@ func TestPeers_DownMemberIsLast(t *testing.T) {
 	p.note("n3", errors.New("a recent failure"))
 	want := []string{"n3", "n2"}
 	for i := range 20 {
-		b := NameBlob("photos", fmt.Sprint(i), "u1")
+		b := NameBlob("photos", photo, fmt.Sprint("u", i))
 		if got := p.order(b, others); !slices.Equal(got, want) {
 			t.Errorf("an upload asks %v", got)
 		}

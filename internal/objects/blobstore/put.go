@@ -45,7 +45,7 @@ func (s *Store) Put(ctx context.Context, in PutRequest) (fsm.Object, error) {
 	if refused := s.admit(ctx, o, in.If, in.Uploader); refused != nil {
 		return s.acceptRepeated(ctx, o, in.Body, refused)
 	}
-	done, err := receive(ctx, s, &o, in.Body, func() (fsm.Object, error) {
+	done, err := receive(ctx, s, &o, in.Body, s.wantedCopies(), func() (fsm.Object, error) {
 		if in.Checksum != nil {
 			o.Checksum = in.Checksum()
 		}
@@ -117,7 +117,11 @@ func (s *Store) PutPart(ctx context.Context, u fsm.Upload, number int, in PutReq
 		return none, err
 	}
 	o := fsm.Object{Bucket: u.Bucket, Key: u.Key, Upload: p.Segment.Upload, Size: in.Size}
-	return receive(ctx, s, &o, in.Body, func() (fsm.Part, error) {
+	copies := s.wantedCopies()
+	if copies < len(s.seats()) {
+		copies = uploadCopies // which members hold the object is decided when it is complete
+	}
+	return receive(ctx, s, &o, in.Body, copies, func() (fsm.Part, error) {
 		p.Segment.SHA256, p.Segment.MD5, p.Segment.Nodes = o.SHA256, o.MD5, o.Nodes
 		p.Kind, p.Flaw, p.Pixels, p.Checksum = o.Kind, o.Flaw, o.Pixels, in.Checksum()
 		done, err := node.Apply(ctx, s.node, fsm.PutPart{Bucket: u.Bucket, Key: u.Key, ID: u.ID, Part: p}, node.By(in.By), node.RequestID(in.RequestID))
@@ -125,10 +129,17 @@ func (s *Store) PutPart(ctx context.Context, u fsm.Upload, number int, in PutReq
 	})
 }
 
-// receive makes o's bytes durable, here and on another node, and then has them
-// recorded; what is not recorded is taken back. It fills in o's sums and nodes
-// before it calls record.
-func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader, record func() (A, error)) (none A, err error) {
+// wantedCopies returns how many members should hold a new object.
+func (s *Store) wantedCopies() int {
+	v := s.node.View()
+	defer v.Close()
+	return keptCopies(v.Replicas())
+}
+
+// receive starts the given number of copies of o's bytes, including this node's. When two are
+// durable, it fills in o's sums and nodes and calls record. If that rejects the upload, receive
+// removes the copies.
+func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader, copies int, record func() (A, error)) (none A, err error) {
 	if s.tender.crowded(o.Size) {
 		return none, s3err.New(s3err.StorageFull, "no other node has free space for a second copy; nothing was stored")
 	}
@@ -136,14 +147,15 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	if err != nil {
 		return none, err
 	}
-	defer w.Close()
 	b := BlobOf(*o)
 	o.Nodes = []string{s.node.ID()}
 	defer s.disk.hold(b)() // from before the file is there until its record's fate is known
-	var second *delivery
+	var remote *delivery
 	if len(s.others()) > 0 {
-		second = s.peers.deliver(ctx, w, b, o.Size)
-		defer second.stop() // before w.Close: an upload that breaks off is not the member's failure
+		remote = s.peers.deliver(ctx, w, b, o.Size, copies-1)
+		defer remote.close()
+	} else {
+		defer w.Close()
 	}
 	etag, err := copyWithETag(w, body, o.Size)
 	if err != nil {
@@ -156,14 +168,14 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	}
 	o.Kind, o.Flaw, o.Pixels = seen.Kind, seen.Flaw, seen.Pixels
 	w.Seal()
-	if err := s.settle(w, b, o, second); err != nil {
-		s.withdraw(*o, b)
+	if err := s.settle(w, b, o, remote); err != nil {
+		s.withdraw(b, remote)
 		return none, err
 	}
 	o.SHA256, o.MD5 = w.sum, etag
 	answer, err := record()
 	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, new(*fsm.Refusal)) {
-		s.withdraw(*o, b)
+		s.withdraw(b, remote)
 	}
 	if err == nil {
 		s.metrics.received.Add(float64(o.Size))
@@ -185,12 +197,12 @@ func (s *Store) admit(ctx context.Context, o fsm.Object, demand *fsm.Condition, 
 	return cmp.Or(v.MayPutFrom(o, uploader), v.MayReplace(demand, o.Bucket, o.Key))
 }
 
-// settle makes both copies durable; they are synced at the same time.
-func (s *Store) settle(w *Draft, b Blob, o *fsm.Object, second *delivery) error {
-	if err := w.Commit(b); err != nil || second == nil {
+// settle makes the local copy and at least one remote copy durable. They are synced concurrently.
+func (s *Store) settle(w *Draft, b Blob, o *fsm.Object, remote *delivery) error {
+	if err := w.Commit(b); err != nil || remote == nil {
 		return err
 	}
-	member, err := second.wait()
+	members, err := remote.wait()
 	if err != nil {
 		if errors.Is(err, ErrFull) {
 			return ErrFull
@@ -199,19 +211,21 @@ func (s *Store) settle(w *Draft, b Blob, o *fsm.Object, second *delivery) error 
 		s.cfg.Log.Warn("cannot store a second copy of an upload", "key", o.Key, "err", err)
 		return s3err.New(s3err.ServiceUnavailable, "no other node could store a second copy; nothing was stored, retry the request")
 	}
-	o.Nodes = append(o.Nodes, member)
+	o.Nodes = append(o.Nodes, members...)
 	return nil
 }
 
 // withdraw removes the copies of an upload that is certainly not recorded.
-func (s *Store) withdraw(o fsm.Object, b Blob) {
+func (s *Store) withdraw(b Blob, remote *delivery) {
+	var holders []string
+	if remote != nil {
+		holders = remote.abandon()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	err := s.disk.Remove(b)
-	for _, member := range o.Nodes {
-		if member != s.node.ID() {
-			err = errors.Join(err, s.peers.tell(ctx, member, http.MethodDelete, blobPath+string(b), nil, nil))
-		}
+	for _, member := range holders {
+		err = errors.Join(err, s.peers.tell(ctx, member, http.MethodDelete, blobPath+string(b), nil, nil))
 	}
 	if err != nil {
 		s.cfg.Log.Warn("cannot delete a copy of a rejected upload; garbage collection will delete it", "blob", string(b), "err", err)

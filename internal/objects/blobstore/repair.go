@@ -3,6 +3,7 @@ package blobstore
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -167,6 +168,9 @@ func (t *tender) walkOnce(ctx context.Context) bool {
 // something to pull and no room to note it.
 func (t *tender) consider(o fsm.Object, seats []string, replicas int) bool {
 	self, ref := t.store.node.ID(), o.Ref()
+	if !o.Holds(self) && t.awaitArrival(o) {
+		return true
+	}
 	here := t.store.holds(o)
 	if here != o.Holds(self) {
 		// The copy may be in the middle of a removal, or have been removed since o was read.
@@ -197,6 +201,14 @@ func (t *tender) consider(o fsm.Object, seats []string, replicas int) bool {
 	}
 	// Without space the queue does not drain, and the walk must go on to collect garbage.
 	return t.pulls.add(ref) || t.noSpace.Load()
+}
+
+// awaitArrival reports whether a member is still sending a file of o, and has o considered again
+// when that has ended.
+func (t *tender) awaitArrival(o fsm.Object) bool {
+	return slices.ContainsFunc(o.Pieces(), func(piece fsm.Object) bool {
+		return t.store.disk.arriving.await(BlobOf(piece), func() { t.missing(o) })
+	})
 }
 
 // due says whether this node is among those that should get a copy that is
@@ -268,10 +280,17 @@ func (w *words) take() (held, lost []fsm.ObjectRef) {
 	return held, lost
 }
 
-// tell says it, many records in a command and a few commands a second at most.
-// What cannot be said now, the next walk finds again.
+// fillsCommand reports whether enough is pending for a full command.
+func (w *words) fillsCommand() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.said) >= wordsOnce
+}
+
+// tell commits the changes in batches. It waits Pace.Tell for a batch to fill, but not if it is full,
+// so the records keep up with any upload rate. The next walk finds what could not be committed.
 func (t *tender) tell(ctx context.Context) {
-	for wake.On(ctx, t.words.bell) && wake.After(ctx, t.pace.Tell) {
+	for wake.On(ctx, t.words.bell) && (t.words.fillsCommand() || wake.After(ctx, t.pace.Tell)) {
 		v := t.store.node.View()
 		able := v.Level() >= fsm.HoldersLevel
 		v.Close()

@@ -49,7 +49,7 @@ func (s *Store) Status() DiskStatus {
 	out.LostKeys = slices.Sorted(maps.Values(t.gone))
 	t.mu.Unlock()
 	out.LostKeys = append([]string{}, out.LostKeys[:min(out.Lost, lostShown)]...) // never null
-	out.ID, out.Missing, out.Rotten, out.Limit = s.node.ID(), t.pulls.pending(), s.disk.asides(), s.cfg.MaxBytes
+	out.ID, out.Missing, out.Rotten, out.Limit = s.node.ID(), t.pulls.pending()+s.disk.arriving.pending(), s.disk.asides(), s.cfg.MaxBytes
 	out.Free, out.Room = s.disk.space()
 	out.Blobs, out.Bytes = max(s.disk.files.Load(), 0), max(s.disk.used.Load(), 0)
 	out.WriteError = s.WriteError()
