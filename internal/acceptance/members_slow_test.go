@@ -207,7 +207,7 @@ func TestSlowMembers_OneGrowsToThree(t *testing.T) {
 	n3 := c.join(t, "n3")
 	for _, id := range []string{"n2", "n3"} {
 		eventually(t, id+" has filled up", func() bool {
-			found, _ := filepath.Glob(filepath.Join(c.Dir, id, "data", "blobs", "??", "??", "*"))
+			found, _ := filepath.Glob(filepath.Join(c.Dir, id, "data", "blobs", "??", "*-*"))
 			return len(found) == pictures
 		})
 	}

@@ -227,7 +227,7 @@ func TestSlowBlobSync_Fails(t *testing.T) {
 	c.begin(t)
 	ticket := c.user(t).created(t, 0, 1)
 	hash := fmt.Sprintf("%x", sha256.Sum256([]byte("photos/"+ticket.PresignedURLs[0].Key)))
-	dir := filepath.Join(c.blobDir(1), hash[:2], hash[2:4])
+	dir := filepath.Join(c.blobDir(1), hash[:2])
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}

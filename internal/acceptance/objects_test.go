@@ -51,7 +51,7 @@ func (c *cluster) disks(t *testing.T) (d client.Disks) {
 
 // blobs are a node's files, but for drafts and what is set aside.
 func (c *cluster) blobs(node int) []string {
-	found, _ := filepath.Glob(filepath.Join(c.blobDir(node), "??", "??", "*"))
+	found, _ := filepath.Glob(filepath.Join(c.blobDir(node), "??", "*-*"))
 	return found
 }
 

@@ -53,7 +53,7 @@ func TestArchive_missing(t *testing.T) {
 		gone = append(gone, blobstore.BlobOf(o))
 	}
 	path := func(b blobstore.Blob) string {
-		return filepath.Join(h.data, "blobs", string(b[:2]), string(b[2:4]), string(b))
+		return filepath.Join(h.data, "blobs", string(b[:2]), string(b))
 	}
 	if err := errors.Join(os.Remove(path(gone[0])), os.WriteFile(path(gone[1]), []byte(picture(2)[:701]), 0o600)); err != nil {
 		t.Fatal(err)

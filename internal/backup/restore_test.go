@@ -84,7 +84,7 @@ func TestRestore_referenced(t *testing.T) {
 	}
 	lost := string(r.Missing[0])
 	blobs := filepath.Join(old.data, "blobs")
-	if err := os.WriteFile(filepath.Join(blobs, lost[:2], lost[2:4], lost), []byte("rot"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(blobs, lost[:2], lost), []byte("rot"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p = planned(t, "n1")

@@ -33,6 +33,7 @@ type Disk struct {
 	files   atomic.Int64                    // how many they are, likewise
 	durable sync.Map                        // folders whose own names are synced
 	flying  sync.Map                        // blobs that are not to be collected, see hold
+	level   func() uint64                   // the cluster's feature level, which selects the layout of new blobs
 
 	arriving arrivals
 	recent   recentCommits
@@ -63,7 +64,8 @@ func OpenDisk(dir string, reserve int64) (*Disk, error) {
 }
 
 func newDisk(dir string, reserve int64) *Disk {
-	return &Disk{dir: dir, reserve: reserve, free: freeBytes, fsyncDir: store.SyncDir}
+	unknownLevel := func() uint64 { return 0 } // every version reads the layout of level 0
+	return &Disk{dir: dir, reserve: reserve, free: freeBytes, fsyncDir: store.SyncDir, level: unknownLevel}
 }
 
 // prepare creates the directory and removes the drafts of an earlier process.
@@ -92,7 +94,7 @@ func (d *Disk) Open(b Blob) (*os.File, int64, error) {
 	if d.isUntrusted(b) {
 		return nil, 0, fs.ErrNotExist
 	}
-	f, err := OpenBlob(d.dir, b)
+	f, err := openEither(d.paths(b))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -106,15 +108,17 @@ func (d *Disk) Open(b Blob) (*os.File, int64, error) {
 // Remove deletes a blob; one that is not here is no error. Readers that have it
 // open keep it.
 func (d *Disk) Remove(b Blob) error {
-	path := filepath.Join(d.dir, b.path())
-	info, statErr := os.Lstat(path)
-	err := os.Remove(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return d.writeError(b, err)
-	}
-	if err == nil && statErr == nil {
-		d.used.Add(-info.Size())
-		d.files.Add(-1)
+	current, other := d.paths(b)
+	for _, path := range []string{current, other} {
+		info, statErr := os.Lstat(path)
+		err := os.Remove(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return d.writeError(b, err)
+		}
+		if err == nil && statErr == nil {
+			d.used.Add(-info.Size())
+			d.files.Add(-1)
+		}
 	}
 	d.untrusted.Delete(b)
 	return nil
@@ -142,30 +146,6 @@ func (d *Disk) room(size int64) error {
 	return nil
 }
 
-// folder makes the folder of a blob and syncs the names above it. Who finds
-// the folder there cannot know that its maker has synced it already, so only
-// durable, which this process fills after the sync, saves the work.
-func (d *Disk) folder(b Blob) (string, error) {
-	inner := filepath.Dir(filepath.Join(d.dir, b.path()))
-	if _, done := d.durable.Load(inner); done {
-		return inner, nil
-	}
-	if err := os.MkdirAll(inner, 0o700); err != nil {
-		return "", d.writeError(b, err)
-	}
-	outer := filepath.Dir(inner)
-	if err := errors.Join(d.fsyncDir(outer), d.fsyncDir(d.dir)); err != nil {
-		// A second fsync can succeed without writing what the first one lost. Remove the new
-		// directories, so that the next attempt creates their names again. Directories that hold
-		// blobs stay.
-		_ = os.Remove(inner)
-		_ = os.Remove(outer)
-		return "", d.writeError(b, err)
-	}
-	d.durable.Store(inner, true)
-	return inner, nil
-}
-
 // syncExisting makes a blob durable that the caller has found and not written. Its writer may
 // have been killed before the last fsync, or it may be an operator's copy.
 func (d *Disk) syncExisting(b Blob) error {
@@ -177,8 +157,8 @@ func (d *Disk) syncExisting(b Blob) error {
 		return fmt.Errorf("objects: %w", err)
 	}
 	defer f.Close()
-	dir, err := d.folder(b)
-	if err != nil {
+	dir := filepath.Dir(f.Name())
+	if err := d.makeBlobDir(b, dir); err != nil {
 		return err
 	}
 	err = errors.Join(f.Sync(), d.fsyncDir(dir))
@@ -197,9 +177,6 @@ func freeBytes(dir string) (int64, error) {
 	free, _, err := store.Room(dir)
 	return int64(free), err
 }
-
-// OpenBlob opens a blob in the folder of a node that need not run.
-func OpenBlob(dir string, b Blob) (*os.File, error) { return os.Open(filepath.Join(dir, b.path())) }
 
 // OpenIntact is OpenBlob for a blob that has this SHA-256. It returns the size, too.
 func OpenIntact(dir string, b Blob, sum []byte) (*os.File, int64, error) {
@@ -263,7 +240,8 @@ const asideDir = "rotten"
 // better one, what is left of it is here. If the file cannot be moved, the Disk treats the blob as
 // absent.
 func (d *Disk) SetAside(b Blob) error {
-	path, aside := filepath.Join(d.dir, b.path()), filepath.Join(d.dir, asideDir)
+	path, _, _ := d.stat(b) // Rename reports the error
+	aside := filepath.Join(d.dir, asideDir)
 	err := os.MkdirAll(aside, 0o700)
 	if err == nil {
 		err = d.fsyncDir(d.dir)
@@ -309,7 +287,7 @@ func (d *Disk) Has(b Blob, size int64) bool {
 // inspect reports whether a blob has a file, and whether that file is usable. Both results come
 // from one stat call, so a file that is committed concurrently never appears as unusable.
 func (d *Disk) inspect(b Blob, size int64) (exists, usable bool) {
-	info, err := os.Stat(filepath.Join(d.dir, b.path()))
+	_, info, err := d.stat(b)
 	if err != nil {
 		return false, false
 	}

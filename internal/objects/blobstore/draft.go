@@ -164,12 +164,16 @@ func (w *Draft) link(b Blob) (dir string, err error) {
 			return "", err
 		}
 	}
+	path, other := w.disk.paths(b)
+	if _, err := os.Lstat(other); err == nil {
+		return "", fmt.Errorf("%w: %s", errExists, b)
+	}
+	dir = filepath.Dir(path)
 	for range 2 {
-		dir, err = w.disk.folder(b)
-		if err != nil {
+		if err := w.disk.makeBlobDir(b, dir); err != nil {
 			return "", err
 		}
-		err = os.Link(w.file.Name(), filepath.Join(dir, string(b)))
+		err = os.Link(w.file.Name(), path)
 		if errors.Is(err, fs.ErrExist) {
 			return "", fmt.Errorf("%w: %s", errExists, b)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"path/filepath"
 	"strings"
 
 	"github.com/akfldk1028/stoker/fsm"
@@ -44,5 +43,3 @@ func (b Blob) upload() string {
 }
 
 func only(s, alphabet string) bool { return strings.Trim(s, alphabet) == "" }
-
-func (b Blob) path() string { return filepath.Join(string(b[:2]), string(b[2:4]), string(b)) }

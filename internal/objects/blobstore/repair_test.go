@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -146,7 +145,7 @@ func TestTend_FolderDeleted(t *testing.T) {
 // flip changes a byte of a member's copy.
 func flip(t *testing.T, m *member, o fsm.Object) {
 	t.Helper()
-	path := filepath.Join(m.store.disk.dir, BlobOf(o).path())
+	path, _ := m.store.disk.paths(BlobOf(o))
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

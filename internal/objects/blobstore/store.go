@@ -68,7 +68,7 @@ func New(n *node.Node, cfg Config) (*Store, error) {
 	if err := disk.prepare(); err != nil && !errors.Is(err, ErrUnwritable) {
 		return nil, err
 	}
-	disk.most = cfg.MaxBytes
+	disk.most, disk.level = cfg.MaxBytes, n.Level
 	if cfg.FreeSpace != nil {
 		disk.free = cfg.FreeSpace
 	}

@@ -92,8 +92,8 @@ func TestDisk_UnwritableUntilRepaired(t *testing.T) {
 
 // After a failed fsync of a directory, nothing that the fsync covered is left to be trusted.
 func TestCommit_FailedDirectorySync(t *testing.T) {
-	inner := filepath.Dir(someBlob.path())
-	for failing, lost := range map[string]string{inner: someBlob.path(), filepath.Dir(inner): inner, ".": filepath.Dir(inner)} {
+	inner := filepath.Dir(someBlob.nestedPath())
+	for failing, lost := range map[string]string{inner: someBlob.nestedPath(), filepath.Dir(inner): inner, ".": filepath.Dir(inner)} {
 		d := openDisk(t)
 		failFsync(d, filepath.Join(d.dir, failing))
 		if err := tryWrite(d, someBlob); !errors.Is(err, ErrUnwritable) {
@@ -131,7 +131,7 @@ func TestCommit_FailedFileSyncIsFinal(t *testing.T) {
 func TestCommit_ExistingBlobIsSynced(t *testing.T) {
 	d := openDisk(t)
 	write(t, d, someBlob, "body")
-	failFsync(d, filepath.Join(d.dir, filepath.Dir(someBlob.path())))
+	failFsync(d, filepath.Join(d.dir, filepath.Dir(someBlob.nestedPath())))
 	if err := tryWrite(d, someBlob); !errors.Is(err, ErrUnwritable) || errors.Is(err, errExists) {
 		t.Fatalf("the repeated write returns %v", err)
 	}
