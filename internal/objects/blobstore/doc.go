@@ -7,14 +7,25 @@
 //
 // # The way of an upload
 //
-//	client ──► draft on this node ──► synced, named ─┐
-//	              │ followed byte by byte            ├─► fsm.PutObject ─► 200
-//	              └─► draft on another ──► the same ─┘
+//	client ──► draft on this node ──► synced, named ────┐
+//	              │ followed in chunks                   ├─► fsm.PutObject ─► 200
+//	              ├─► draft on a second node ──► same ───┘
+//	              └─► draft on a third node ──► same ──► in that record, or in fsm.SetHolder
 //
-// The second copy reads behind the first while it is being written, so two
-// copies take the time of one, and neither side holds more than a buffer in
-// memory. Behind the last byte goes the SHA-256 of all: a copy becomes a blob
-// only when its receiver has computed the same.
+// The other copies read the draft while it is being written ([delivery]), so all copies take the
+// time of one, and no node holds more than a buffer in memory. The upload waits for whichever
+// remote copy is durable first. Its record names every copy that is durable by then, and the rest
+// finish in the background.
+//
+// A checksum follows the last byte, and a copy becomes a blob only if its receiver computed the same.
+// On a stream ([node.Node.Stream]) it is a CRC-32C: the sender computes it from the same buffers as
+// the recorded SHA-256, and TLS authenticates the bytes in between. Without a stream, for example to
+// a member of an older version, the copy uses HTTP/2 and the receiver verifies the SHA-256.
+//
+// # Files
+//
+// From feature level 12, a new blob goes into one of 256 directories. Before, it goes into one of
+// 65,536, which is where older versions look. Every lookup tries both places, and no file moves.
 //
 // # An object in parts
 //
@@ -31,7 +42,7 @@
 // Two nodes have it when the upload is acknowledged. Each node's tender holds the
 // records against its own disk: all of them now and then (Pace.Walk), new ones as
 // they are made. What should be here and is not it pulls, from whoever has it,
-// verified before it gets its name. What is here and not in the record, or in the
+// verified before it gets its name, unless an upload is still sending it ([arrivals]). What is here and not in the record, or in the
 // record and not here, it says with fsm.SetHolder, many records in a command. The
 // scrubber reads everything again within Pace.Scrub; what is damaged is set aside,
 // not deleted, and pulled from another node. What no record refers to is collected.
@@ -86,8 +97,8 @@
 //   - A file under a blob's name is whole and synced, and its folder was synced
 //     before anybody was told of it. It is never written again: another upload
 //     of the same key is another blob.
-//   - A record that is acknowledged names two nodes that hold the blob durably, in a
-//     cluster of one node that one. The blob is there before the record. Whom it
+//   - A record that is acknowledged names at least two nodes, or the only one. Each has synced
+//     and verified its copy before the record is proposed. Whom it
 //     names later said so itself, after its copy was durable; who has lost its copy
 //     takes that back as soon as it notices.
 //   - A failed fsync is never retried and then trusted. A draft whose write or fsync failed cannot
@@ -95,6 +106,8 @@
 //     finds on its disk is synced before the node reports it as a copy.
 //   - A directory that rejects writes is treated like a full disk, until a probe has performed every
 //     step of an upload in it.
+//   - A slow or failed third copy never delays or fails an accepted upload. Repair makes every copy
+//     that an upload did not.
 //   - Nothing waits for a member that is down while another member can serve the request.
 //   - A damaged file is never deleted while there is no good one: it is set aside.
 //   - Looking after blobs never waits for a leader, nor the other way round: pulling
@@ -126,12 +139,19 @@
 //     client, and a failed one could not be replaced in the middle.
 //   - trust HTTP's framing for the end of a copy: the hash behind the bytes is
 //     also there when a proxy, a retry or a wrong length is in the way.
-//   - rename into place: it replaces silently what has the name. A link fails.
+//   - rename into place: it silently replaces an existing blob, whereas a link fails. It would save
+//     about 5 % of the CPU time of writing a 300 kB file.
 //   - have the leader plan the copies: it would have to hear of every disk, and each
 //     leader anew. Who pulls a missing copy all nodes agree on without a word, by
 //     the hash of upload and node (rendezvous hashing).
-//   - a command for each copy: with three nodes that is one more entry an upload. The
-//     words of half a second go together.
+//   - a command for each late copy: that is up to one more entry per upload. The copies of half a
+//     second share one command.
+//   - let the third node pull every copy: repair is rate-limited to protect clients, so it falls
+//     behind without bound when uploads are faster.
+//   - write the remote copies with O_DIRECT: it halves the CPU time of a write, but most downloads of
+//     a new image would then read from the disk, whose bandwidth is usually scarcer.
+//   - append small blobs to shared segment files: repair, scrubbing, backup and collection all rely
+//     on one immutable file per blob.
 //   - count references: a counter that is wrong once is wrong for ever, and what it
 //     says cannot be looked at. A look at all records says it anew each time.
 //   - trust a file's age for collection: clocks jump, and a restored file is old.
