@@ -3,7 +3,6 @@ package blobstore
 import (
 	"cmp"
 	"context"
-	"hash/maphash"
 	"time"
 )
 
@@ -29,17 +28,13 @@ func (t *tender) collect(ctx context.Context) {
 		v.Close()
 		return
 	}
-	seed := maphash.MakeSeed()
-	// Sixteen bytes a file instead of a name's hundred; two that are taken for one
-	// only spare a file.
-	referred := map[uint64]struct{}{}
+	// An error of the filter only keeps a file until a later pass, or leaves it out of stored.
+	referred := newBlobFilter(t.recordedFiles)
 	var stored int64
 	for f := range v.Objects() {
-		name := maphash.String(seed, string(BlobOf(f)))
-		if _, shared := referred[name]; !shared {
+		if referred.add(BlobOf(f)) { // copies of an object share their files
 			stored += f.Size
 		}
-		referred[name] = struct{}{}
 	}
 	v.Close()
 	if err := t.store.growth.add(time.Now(), stored); err != nil {
@@ -52,7 +47,7 @@ func (t *tender) collect(ctx context.Context) {
 			blobs, bytes = blobs+1, bytes+size
 		}
 		_, held := d.flying.Load(b)
-		if _, ok := referred[maphash.String(seed, string(b))]; ok || held {
+		if held || referred.contains(b) {
 			return
 		}
 		if since, known := t.suspects[b]; !known || began.Sub(since) < t.pace.Grace {

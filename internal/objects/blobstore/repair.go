@@ -61,6 +61,8 @@ type tender struct {
 	words    words
 	suspects map[Blob]time.Time // files no record refers to, since when; of the walk alone
 
+	recordedFiles int // as counted by the last walk, which alone uses it
+
 	mu     sync.Mutex
 	status DiskStatus
 	gone   map[fsm.ObjectRef]string // records of which no node has a good copy, by key
@@ -144,6 +146,7 @@ func (t *tender) walk(ctx context.Context) {
 // walkOnce reports whether it came to the end.
 func (t *tender) walkOnce(ctx context.Context) bool {
 	var walk fsm.ObjectWalk
+	t.recordedFiles = 0
 	for ; ctx.Err() == nil; wake.After(ctx, time.Millisecond) {
 		v := t.store.node.View()
 		step, replicas := walk.Step(v, walkStep), v.Replicas()
@@ -156,6 +159,7 @@ func (t *tender) walkOnce(ctx context.Context) bool {
 		}
 		seats := t.store.seats()
 		for _, o := range step {
+			t.recordedFiles += max(1, len(o.Segments))
 			for ctx.Err() == nil && !t.consider(o, seats, replicas) {
 				wake.After(ctx, time.Second) // until the pullers have made room
 			}
