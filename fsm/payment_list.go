@@ -74,45 +74,14 @@ func (p Payment) Status() PaymentStatus {
 	switch {
 	case p.Open():
 		return PaymentOpen
-	case p.Disputed > 0:
+	case p.Disputed > 0 && p.Provider != providerRevenueCat: // see refundedShare
 		return PaymentDisputed
-	case p.Refunded > 0:
+	case p.lost() > 0:
 		return PaymentRefunded
 	case p.Booked:
 		return PaymentCredited
 	}
 	return PaymentDismissed
-}
-
-// Currency returns the currency of Money, such as EUR.
-func (p Payment) Currency() string {
-	_, currency, _ := strings.Cut(p.Money, " ")
-	return currency
-}
-
-// PriceHundredths returns Money in hundredths of its currency, or 0 if it is unknown. Providers
-// differ in their decimals: "500 JPY" and "500.00 JPY" are both 50000.
-func (p Payment) PriceHundredths() int64 {
-	number, _, _ := strings.Cut(p.Money, " ")
-	units, decimals, _ := strings.Cut(number, ".")
-	hundredths, err := strconv.ParseInt(units+(decimals + "00")[:2], 10, 64)
-	if err != nil {
-		return 0
-	}
-	return hundredths
-}
-
-// RevenueHundredths returns the price minus refunds and disputes, rounded to the nearest
-// hundredth. It is 0 for a sandbox payment.
-func (p Payment) RevenueHundredths() int64 {
-	if p.Sandbox() {
-		return 0
-	}
-	price, kept, half := p.PriceHundredths(), Whole-p.lost(), int64(Whole/2)
-	if price < 0 {
-		half = -half
-	}
-	return price/Whole*kept + (price%Whole*kept+half)/Whole // price*kept could overflow
 }
 
 // Position returns the place of a payment in the query's order.

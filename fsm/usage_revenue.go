@@ -3,7 +3,6 @@ package fsm
 import (
 	"iter"
 	"strconv"
-	"strings"
 
 	"github.com/akfldk1028/stoker/store"
 )
@@ -55,8 +54,6 @@ var (
 const (
 	// maxRevenueProduct keeps the key of a row short. No configured product has a longer ID.
 	maxRevenueProduct = 200
-	// maxPriceDigits keeps the sums far from overflowing.
-	maxPriceDigits = 12
 
 	// usageBackfillBatch is the number of payments that one timer counts.
 	usageBackfillBatch = 100
@@ -82,37 +79,15 @@ func revenueOf(r store.Reader, p Payment) Revenue {
 	if u, exists := users.Get(r, store.Str(p.User)); !exists || !u.livesHere() {
 		return Revenue{}
 	}
-	units, thousandthsPerUnit, currency := parsePrice(p.Money)
-	if currency != "" && units == 0 {
-		return Revenue{} // a free trial
+	revenue := p.amounts()
+	if revenue.Payments > 0 {
+		revenue.Day, revenue.Test = p.RevenueDay(), p.Sandbox()
+		revenue.Product = p.Product[:min(len(p.Product), maxRevenueProduct)]
 	}
-	// Shares were rounded down from amounts, so rounding to the nearest unit recovers the amount.
-	amountOf := func(share int64) int64 {
-		return (prorate(2*units, share, Whole) + 1) / 2 * thousandthsPerUnit
-	}
-	refunded := amountOf(min(p.Refunded, p.lost()))
-	return Revenue{
-		Day: p.RevenueDay(), Test: p.Sandbox(), Currency: currency,
-		Product:  p.Product[:min(len(p.Product), maxRevenueProduct)],
-		Payments: 1, Gross: units * thousandthsPerUnit,
-		Refunded: refunded, Disputed: amountOf(p.lost()) - refunded,
-	}
+	return revenue
 }
 
 func (u User) livesHere() bool { return u.Away == "" || u.Away == Leaving }
-
-// parsePrice splits a price such as "4.99 EUR" into 499 units of 10 thousandths. It returns zero
-// values if the text is not a price.
-func parsePrice(money string) (units, thousandthsPerUnit int64, currency string) {
-	number, currency, _ := strings.Cut(money, " ")
-	whole, fraction, _ := strings.Cut(number, ".")
-	digits, err := strconv.ParseUint(whole+fraction, 10, 63)
-	isCode := len(currency) == 3 && strings.Trim(currency, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
-	if err != nil || !isCode || len(whole) > maxPriceDigits || len(fraction) > 3 {
-		return 0, 0, ""
-	}
-	return int64(digits), [...]int64{1000, 100, 10, 1}[len(fraction)], currency
-}
 
 // recountPayment brings the totals up to date with a payment.
 func (tx *Tx) recountPayment(p Payment) {

@@ -15,13 +15,15 @@ import (
 )
 
 // TestBrowser_Usage reads the revenue of two periods and currencies, and downloads each table.
+// It uses a read token.
 func TestBrowser_Usage(t *testing.T) {
 	const markup, formula = `<img/src=x/onerror=alert(1)>`, `=HYPERLINK("x"),1`
 	c := newCluster(t, 1, binary)
 	c.begin(t)
+	token := strings.TrimSpace(c.told(t, "", "access", "create", "--name", "viewer", "--scope", "read"))
 	b := newBrowser(t, "http://"+c.Nodes[0].HTTP)
 	b.do("log in", chromedp.Navigate(b.base+"/admin/#/usage"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")),
-		chromedp.SendKeys(chromedp.CSS("input[name=token]"), c.operator.AdminToken+"\r"))
+		chromedp.SendKeys(chromedp.CSS("input[name=token]"), token+"\r"))
 	b.sees("No payments in this period.")
 	b.sees("No jobs in this period.")
 
@@ -65,6 +67,10 @@ func TestBrowser_Usage(t *testing.T) {
 	b.seesFigure("Net revenue", "¥1,500")
 	b.isAccessible("usage on a phone")
 	b.picture("usage-phone")
+
+	b.do("switch to Korean", chromedp.Click(chromedp.Search("//header"+button("한국어"))))
+	b.seesFigure("순매출", "JP¥1,500")
+	b.isAccessible("usage in Korean")
 }
 
 // seesFigure waits until a card has a value.

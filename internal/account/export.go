@@ -99,7 +99,7 @@ func (x *exporter) records(account string) (users []string, files object, err er
 		}
 		for p := range v.Payments(id, false, nil) {
 			payments = append(payments, object{
-				"provider": p.Provider, "id": p.ID, "product": p.Product, "quantity": p.Quantity, "price": p.Money, "credits": p.Worth, "taken_back": p.Back, "created_at": moment(p.At),
+				"provider": p.Provider, "id": p.ID, "product": p.Product, "quantity": p.Quantity, "price": p.Price(), "credits": p.Worth, "taken_back": p.Back, "created_at": moment(p.At),
 				"sandbox": p.Sandbox(),
 			})
 		}

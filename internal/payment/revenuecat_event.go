@@ -227,9 +227,17 @@ func (t storeTransaction) purchase(at int64, source fsm.PaymentSource) *fsm.Paym
 	fact := t.payment()
 	fact.Source, fact.Lines = source, []fsm.PaymentLine{line}
 	if t.Currency != "" && t.Price != nil {
-		fact.Money = fmt.Sprintf("%.2f %s", *t.Price, t.Currency)
+		fact.Money = storeMoney(*t.Price, t.Currency)
 	}
 	return fact
+}
+
+// storeMoney formats a price that RevenueCat reports in the currency's major unit.
+func storeMoney(price float64, currency string) string {
+	if strings.Contains(threeDecimalMoney, " "+strings.ToLower(currency)+" ") {
+		return fmt.Sprintf("%.3f %s", price, currency)
+	}
+	return fmt.Sprintf("%.2f %s", price, currency)
 }
 
 // periodChange returns the fact that the transaction's period ends at endMillis, or nil for 0.

@@ -224,7 +224,8 @@ func (o stripeObject) quantity() int64 {
 }
 
 // wholeMoney are currencies without a smaller unit; https://docs.stripe.com/currencies lists them.
-const wholeMoney = " bif clp djf gnf jpy kmf krw mga pyg rwf ugx vnd vuv xaf xof xpf "
+// Its special cases, ISK and UGX, have no smaller unit either, but the API gives them two decimals.
+const wholeMoney = " bif clp djf gnf jpy kmf krw mga pyg rwf vnd vuv xaf xof xpf "
 
 // threeDecimalMoney are the currencies whose smallest unit is a thousandth.
 const threeDecimalMoney = " bhd jod kwd omr tnd "

@@ -15,7 +15,7 @@ var payments = spec[fsm.Payment]{
 		maybe("user_id", "The user that the provider named, which may be an alias or may not exist.", func(p fsm.Payment) string { return p.User }),
 		maybe("subscription_id", "", func(p fsm.Payment) string { return cmp.Or(p.Detail, &fsm.PaymentDetail{}).Subscription }),
 		maybe("product", "One of the products on the payment.", func(p fsm.Payment) string { return p.Product }),
-		maybe("price", "The amount and currency, such as 4.99 EUR.", func(p fsm.Payment) string { return p.Money }),
+		maybe("price", "The amount and currency, such as 4.99 EUR.", fsm.Payment.Price),
 		maybe("currency", "", fsm.Payment.Currency),
 		number("revenue_hundredths", "The price minus refunds and disputes, in hundredths of the currency. 0 for a sandbox payment.", fsm.Payment.RevenueHundredths),
 		number("credits", "Credits before refunds. Negative for a downgrade.", func(p fsm.Payment) int64 { return p.Worth }),

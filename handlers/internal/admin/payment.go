@@ -177,7 +177,7 @@ func (s *Handlers) adminPaymentTotals(_ *api.Call, v *fsm.View, _ api.NoInput) (
 
 func paymentOf(p fsm.Payment) client.Payment {
 	out := client.Payment{
-		Provider: p.Provider, ID: p.ID, UserID: p.User, Product: p.Product, Quantity: p.Quantity, Price: p.Money, Credits: p.Worth,
+		Provider: p.Provider, ID: p.ID, UserID: p.User, Product: p.Product, Quantity: p.Quantity, Price: p.Price(), Credits: p.Worth,
 		TakenBack: p.Back, Spent: p.Short, Booked: p.Booked, Problem: p.Problem.String(), CreatedAt: api.Timestamp(p.At),
 		Status: string(p.Status()), URL: providerURL(p.Provider, p.ID, p.Sandbox()),
 	}
