@@ -1,6 +1,10 @@
 package client
 
-import "context"
+import (
+	"context"
+	"fmt"
+	"strings"
+)
 
 // Usage is the usage and revenue of a period of whole UTC days. docs/operate/usage.md defines
 // every figure.
@@ -98,4 +102,23 @@ type UsageQuery struct {
 // Usage returns the usage and revenue of a period. It requires feature level 12.
 func (o *Operator) Usage(ctx context.Context, q UsageQuery) (Usage, error) {
 	return get[Usage](ctx, o, "/admin/usage", "days", valueIf(q.Days != 0, q.Days), "to", q.To)
+}
+
+// The currencies that do not have two decimals, from https://docs.stripe.com/currencies.
+const (
+	zeroDecimalCurrencies  = " BIF CLP DJF GNF ISK JPY KMF KRW MGA PYG RWF UGX VND VUV XAF XOF XPF "
+	threeDecimalCurrencies = " BHD JOD KWD OMR TND "
+)
+
+// FormatAmount formats a non-negative amount in thousandths, such as 4990 for EUR, as "4.99". It
+// uses the currency's usual decimals, or more if the amount needs them.
+func FormatAmount(thousandths int64, currency string) string {
+	whole, fraction := thousandths/1000, thousandths%1000
+	switch code := " " + currency + " "; {
+	case fraction == 0 && strings.Contains(zeroDecimalCurrencies, code):
+		return fmt.Sprint(whole)
+	case fraction%10 != 0 || strings.Contains(threeDecimalCurrencies, code):
+		return fmt.Sprintf("%d.%03d", whole, fraction)
+	}
+	return fmt.Sprintf("%d.%02d", whole, fraction/10)
 }

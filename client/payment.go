@@ -111,10 +111,10 @@ type PaymentTotals struct {
 
 // CurrencyTotal sums the payments in one currency.
 type CurrencyTotal struct {
-	Currency          string `json:"currency"`
-	Payments          int64  `json:"payments"`
-	PriceHundredths   int64  `json:"price_hundredths"`   // The sum of the prices, in hundredths of the currency.
-	RevenueHundredths int64  `json:"revenue_hundredths"` // The same sum minus refunds and disputes.
+	Currency           string `json:"currency"`
+	Payments           int64  `json:"payments"`
+	PriceThousandths   int64  `json:"price_thousandths"`   // The sum of the prices, in thousandths of the currency.
+	RevenueThousandths int64  `json:"revenue_thousandths"` // The same sum minus refunds and disputes.
 }
 
 // PaymentQuery selects and sorts payments. Zero fields select all payments, newest first.

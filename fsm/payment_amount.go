@@ -45,17 +45,17 @@ func (p Payment) Currency() string {
 	return currency
 }
 
-// PriceHundredths returns what the customer paid in hundredths of the currency, or 0 if it is
-// unknown. Providers differ in their decimals: "500 JPY" and "500.00 JPY" are both 50000.
-func (p Payment) PriceHundredths() int64 { return roundToHundredths(p.amounts().Gross) }
+// PriceThousandths returns what the customer paid in thousandths of the currency, or 0 if it is
+// unknown. Providers differ in their decimals: "500 JPY" and "500.00 JPY" are both 500000.
+func (p Payment) PriceThousandths() int64 { return p.amounts().Gross }
 
-// RevenueHundredths returns PriceHundredths minus refunds and chargebacks. It is 0 for a sandbox
+// RevenueThousandths returns PriceThousandths minus refunds and chargebacks. It is 0 for a sandbox
 // payment.
-func (p Payment) RevenueHundredths() int64 {
+func (p Payment) RevenueThousandths() int64 {
 	if p.Sandbox() {
 		return 0
 	}
-	return roundToHundredths(p.amounts().Net())
+	return p.amounts().Net()
 }
 
 // amounts returns the payment's currency, price, refunds and chargebacks. It returns the zero value
@@ -107,5 +107,3 @@ func parsePrice(money string) (units, thousandthsPerUnit int64, currency string)
 	}
 	return int64(digits), [...]int64{1000, 100, 10, 1}[len(fraction)], currency
 }
-
-func roundToHundredths(thousandths int64) int64 { return (thousandths + 5) / 10 }

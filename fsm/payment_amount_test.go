@@ -7,19 +7,19 @@ func TestPayment_amounts(t *testing.T) {
 		payment        Payment
 		price, revenue int64
 	}{
-		{Payment{Money: "4.99 EUR"}, 499, 499},
-		{Payment{Money: "500 JPY"}, 50000, 50000},
-		{Payment{Money: "500.00 JPY"}, 50000, 50000},
-		{Payment{Money: "1.995 KWD"}, 200, 200},
-		{Payment{Money: "4.99 EUR", Refunded: 249 * Whole / 499}, 499, 250},
-		{Payment{Money: "99000 KRW", Refunded: Whole / 3}, 9_900_000, 6_600_000},
-		{Payment{Money: "4.99 EUR", Refunded: Whole / 2, Disputed: Whole}, 499, 0},
-		{Payment{Money: "900000000000 VND", Refunded: Whole / 4}, 9e13, 675e11},
-		{Payment{Money: "4.99 EUR", Detail: &PaymentDetail{Sandbox: true}}, 499, 0},
+		{Payment{Money: "4.99 EUR"}, 4990, 4990},
+		{Payment{Money: "500 JPY"}, 500_000, 500_000},
+		{Payment{Money: "500.00 JPY"}, 500_000, 500_000},
+		{Payment{Money: "1.995 KWD"}, 1995, 1995},
+		{Payment{Money: "4.99 EUR", Refunded: 249 * Whole / 499}, 4990, 2500},
+		{Payment{Money: "99000 KRW", Refunded: Whole / 3}, 99_000_000, 66_000_000},
+		{Payment{Money: "4.99 EUR", Refunded: Whole / 2, Disputed: Whole}, 4990, 0},
+		{Payment{Money: "900000000000 VND", Refunded: Whole / 4}, 9e14, 675e12},
+		{Payment{Money: "4.99 EUR", Detail: &PaymentDetail{Sandbox: true}}, 4990, 0},
 		{Payment{Money: "NaN EUR"}, 0, 0},
 		{Payment{}, 0, 0},
 	} {
-		if price, revenue := c.payment.PriceHundredths(), c.payment.RevenueHundredths(); price != c.price || revenue != c.revenue {
+		if price, revenue := c.payment.PriceThousandths(), c.payment.RevenueThousandths(); price != c.price || revenue != c.revenue {
 			t.Errorf("%+v: price %d and revenue %d, want %d and %d", c.payment, price, revenue, c.price, c.revenue)
 		}
 	}

@@ -31,7 +31,7 @@ type PaymentQuery struct {
 	// Search is the start of a payment ID, a subscription ID, a user ID or an email address.
 	Search string
 
-	ByAmount   bool // sort by PriceHundredths instead of At
+	ByAmount   bool // sort by PriceThousandths instead of At
 	Descending bool
 	After      *PaymentPosition // of the previous page's last payment
 	Limit      int
@@ -50,9 +50,9 @@ type PaymentTotal struct {
 	Currency string // empty if the provider reported no price
 	Sandbox  bool
 
-	Payments          int64
-	PriceHundredths   int64
-	RevenueHundredths int64
+	Payments           int64
+	PriceThousandths   int64
+	RevenueThousandths int64
 }
 
 // The sort indexes start with the provider and the status, so they serve filters on either.
@@ -61,11 +61,11 @@ var (
 		return paymentGroup(p.Provider, p.Status()).Uint(uint64(p.At))
 	})
 	paymentsByStatusAndAmount = indexBy(payments, "payments_by_status_and_amount", func(p Payment) store.Key {
-		return paymentGroup(p.Provider, p.Status()) + signedKey(p.PriceHundredths())
+		return paymentGroup(p.Provider, p.Status()) + signedKey(p.PriceThousandths())
 	})
 	paymentTotals = store.NewAggregate(payments, "payment_totals", func(p Payment) (store.Key, store.Sums) {
 		group := paymentGroup(p.Provider, p.Status()).Str(p.Currency()).Str(strconv.FormatBool(p.Sandbox()))
-		return group, store.Sums{p.PriceHundredths(), p.RevenueHundredths()}
+		return group, store.Sums{p.PriceThousandths(), p.RevenueThousandths()}
 	})
 )
 
@@ -88,7 +88,7 @@ func (p Payment) Status() PaymentStatus {
 func (q PaymentQuery) Position(p Payment) PaymentPosition {
 	position := PaymentPosition{Value: p.At, Provider: p.Provider, ID: p.ID}
 	if q.ByAmount {
-		position.Value = p.PriceHundredths()
+		position.Value = p.PriceThousandths()
 	}
 	return position
 }
@@ -103,7 +103,7 @@ func (v *View) PaymentTotals() []PaymentTotal {
 		sandbox, _ := group.PopStr()
 		totals = append(totals, PaymentTotal{
 			Provider: provider, Status: PaymentStatus(status), Currency: currency, Sandbox: sandbox == "true",
-			Payments: total.Count, PriceHundredths: total.Sums[0], RevenueHundredths: total.Sums[1],
+			Payments: total.Count, PriceThousandths: total.Sums[0], RevenueThousandths: total.Sums[1],
 		})
 	}
 	return totals

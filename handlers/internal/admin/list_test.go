@@ -151,7 +151,7 @@ func TestPayments_SortAndFilterLikeSQL(t *testing.T) {
 	checkListsEqualSQL(t, h, "payments", "id", "9", map[string]string{
 		"sort=amount":                           sqlLargestPayments,
 		"sort=amount&order=asc&provider=stripe": "WHERE provider = 'stripe'" + strings.ReplaceAll(sqlLargestPayments, " DESC", ""),
-		"sort=amount&status=refunded":           "WHERE id IN ('pi_1', 'pi_8', 'pi_15', 'pi_22')" + sqlLargestPayments,
+		"sort=amount&status=refunded":           "WHERE id IN ('pi_1', 'pi_8', 'pi_9', 'pi_15', 'pi_22', 'pi_23')" + sqlLargestPayments,
 		"sort=amount&open=true":                 "WHERE id IN ('pi_10', 'pi_17')" + sqlLargestPayments,
 		"status=dismissed":                      "WHERE id = 'pi_3'",
 		"sort=amount&user=u_5":                  "WHERE user_id IN ('u_4', 'u_5')" + sqlLargestPayments,
@@ -212,7 +212,11 @@ func TestTotals_EqualSQL(t *testing.T) {
 	join := func(row any, members ...string) string {
 		var values []string
 		for _, member := range members {
-			values = append(values, fmt.Sprint(row.(map[string]any)[member]))
+			value := row.(map[string]any)[member]
+			if number, ok := value.(float64); ok {
+				value = int64(number)
+			}
+			values = append(values, fmt.Sprint(value))
 		}
 		return strings.Join(values, " ")
 	}
@@ -245,8 +249,8 @@ func TestTotals_EqualSQL(t *testing.T) {
 	check([]any{payments}, "payments sandbox", "SELECT printf('%d %d', count(*), sum(sandbox)) FROM payments")
 	check([]any{payments["statuses"]}, "credited dismissed disputed open refunded",
 		"SELECT group_concat(n, ' ') FROM (SELECT count(*) AS n FROM payments GROUP BY status ORDER BY status)")
-	check(payments["currencies"].([]any), "currency payments price_hundredths revenue_hundredths",
-		`SELECT printf('%s %d %d %d', currency, count(*), sum(round(CAST(price AS REAL) * 100)), sum(revenue_hundredths))
+	check(payments["currencies"].([]any), "currency payments price_thousandths revenue_thousandths",
+		`SELECT printf('%s %d %d %d', currency, count(*), sum(round(CAST(price AS REAL) * 1000)), sum(revenue_hundredths) * 10)
 		FROM payments WHERE NOT sandbox AND currency IS NOT NULL GROUP BY currency ORDER BY currency`)
 }
 

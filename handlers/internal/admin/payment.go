@@ -27,7 +27,7 @@ func (s *Handlers) paymentRoutes() []api.Route {
 		api.OnView("GET", "/admin/totals/payments", api.AdminRead, 200, s.adminPaymentTotals, &api.Spec{
 			ID: "adminPaymentTotals", Summary: "Count all payments and sum them by currency",
 			ResponseExample: `{"payments": 3, "sandbox": 0, "statuses": {"credited": 2, "refunded": 1},
-			"currencies": [{"currency": "EUR", "payments": 3, "price_hundredths": 1497, "revenue_hundredths": 998}]}`,
+			"currencies": [{"currency": "EUR", "payments": 3, "price_thousandths": 14970, "revenue_thousandths": 9980}]}`,
 		}),
 		api.On("POST", "/admin/payments/{provider}/{id}/mend", api.Admin, 200, s.adminMendPayment, &api.Spec{
 			ID: "adminMendPayment", Summary: "Resolve a payment that could not be credited", Idempotent: true,
@@ -116,7 +116,7 @@ func paymentTimeBound(t time.Time) int64 {
 func formatPaymentCursor(q fsm.PaymentQuery, last fsm.Payment) string {
 	name := last.Provider + " " + last.ID
 	if q.ByAmount {
-		return formatSortCursor("amount", last.PriceHundredths(), name)
+		return formatSortCursor("amount", last.PriceThousandths(), name)
 	}
 	return name
 }
@@ -164,8 +164,8 @@ func (s *Handlers) adminPaymentTotals(_ *api.Call, v *fsm.View, _ api.NoInput) (
 			sum := byCurrency[total.Currency]
 			sum.Currency = total.Currency
 			sum.Payments += total.Payments
-			sum.PriceHundredths += total.PriceHundredths
-			sum.RevenueHundredths += total.RevenueHundredths
+			sum.PriceThousandths += total.PriceThousandths
+			sum.RevenueThousandths += total.RevenueThousandths
 			byCurrency[total.Currency] = sum
 		}
 	}

@@ -156,3 +156,11 @@ func jobUsage(sum fsm.PresetUsage) client.JobUsage {
 	}
 	return out
 }
+
+func revenue(sum fsm.Revenue) client.Revenue {
+	amount := func(thousandths int64) string { return client.FormatAmount(thousandths, sum.Currency) }
+	return client.Revenue{
+		Currency: sum.Currency, Payments: sum.Payments,
+		Gross: amount(sum.Gross), Refunded: amount(sum.Refunded), Disputed: amount(sum.Disputed), Net: amount(sum.Net()),
+	}
+}

@@ -37,8 +37,9 @@ func PaymentTotals(w io.Writer, totals client.PaymentTotals) {
 	if len(totals.Currencies) > 0 {
 		t := Table(w, "currency", "payments", "gross", "reversed", "net")
 		for _, sum := range totals.Currencies {
-			reversed := sum.PriceHundredths - sum.RevenueHundredths
-			t.Row(sum.Currency, sum.Payments, twoDecimals(sum.PriceHundredths), twoDecimals(reversed), twoDecimals(sum.RevenueHundredths))
+			reversed := sum.PriceThousandths - sum.RevenueThousandths
+			amount := func(thousandths int64) string { return client.FormatAmount(thousandths, sum.Currency) }
+			t.Row(sum.Currency, sum.Payments, amount(sum.PriceThousandths), amount(reversed), amount(sum.RevenueThousandths))
 		}
 		t.Render()
 	}
@@ -46,5 +47,3 @@ func PaymentTotals(w io.Writer, totals client.PaymentTotals) {
 		Say(w, "The sums exclude %s.", Count(int(totals.Sandbox), "sandbox payment"))
 	}
 }
-
-func twoDecimals(hundredths int64) string { return fmt.Sprintf("%.2f", float64(hundredths)/100) }

@@ -167,8 +167,8 @@ export function PaymentTable({ rows, none, may, onChange, withoutUser, ...sortin
 }
 
 const reversedOf = (sum) =>
-  money((sum.price_hundredths - sum.revenue_hundredths) / 100, sum.currency);
-const revenueOf = (sum) => money(sum.revenue_hundredths / 100, sum.currency);
+  money((sum.price_thousandths - sum.revenue_thousandths) / 1000, sum.currency);
+const revenueOf = (sum) => money(sum.revenue_thousandths / 1000, sum.currency);
 
 const CurrencyTable = ({ sums }) => html`
   <details class="currencies">
@@ -181,7 +181,7 @@ const CurrencyTable = ({ sums }) => html`
         cells: [
           sum.currency,
           number(sum.payments),
-          money(sum.price_hundredths / 100, sum.currency),
+          money(sum.price_thousandths / 1000, sum.currency),
           reversedOf(sum),
           revenueOf(sum),
         ],

@@ -187,7 +187,7 @@ export function Usage() {
     return html`
       <h1>${t('usage')}</h1>
       <p class="usage-notice">
-        ${t('usage.level')}
+        ${t('usage.level') + ' '}
         <code>stoker upgrade finalize</code>
       </p>
     `;
