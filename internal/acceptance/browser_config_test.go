@@ -218,6 +218,8 @@ func TestBrowser_ConfigKeepsEverySetting(t *testing.T) {
 	p.fill("presets.caption.exec", "")
 	p.review()
 	p.sees("No differences from the active version.")
+	p.on("dialog[open] input", `if (e.dispatchEvent(new KeyboardEvent('keydown', { key: 'Enter', repeat: true, bubbles: true, cancelable: true })))
+		throw new Error('holding Enter down deploys')`)
 	p.deploy(fmt.Sprintf("Nothing changed. Version %d is still active.", before.Version))
 
 	// An error finds its field although the product's ID has dots and starts with another ID.
@@ -225,6 +227,11 @@ func TestBrowser_ConfigKeepsEverySetting(t *testing.T) {
 	p.fill("payments.products.com.example.pro:monthly.trial_credits", "-1")
 	p.review()
 	p.hasError("payments.products.com.example.pro:monthly.trial_credits", "must be between 0 and")
+
+	p.script(`
+		const { parseValue } = await import('/admin/config/values.js');
+		const seed = JSON.stringify(parseValue('18446744073709551615', 'number'));
+		if (seed !== '18446744073709551615') throw new Error(seed)`)
 
 	// One edit changes one value.
 	p.fill("payments.products.com.example.pro:monthly.trial_credits", "6")
@@ -234,6 +241,8 @@ func TestBrowser_ConfigKeepsEverySetting(t *testing.T) {
 	if after := p.active(); !reflect.DeepEqual(after.Settings, before.Settings) {
 		t.Errorf("after one edit the settings are\n%+v, want\n%+v", after.Settings, before.Settings)
 	}
+
+	p.checkMerges()
 
 	// A newer node may return members that this page does not know. They are sent back unchanged.
 	p.script(`
@@ -338,7 +347,7 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 	}
 	p.review()
 	p.sees("ci deployed version 2 while you were editing.")
-	p.sees("A merge keeps your values: limits.max_output")
+	p.sees("their whole list, with yours: limits.max_output")
 	p.picture("config-conflict")
 	p.script("location.hash = '#/audit'")
 	p.on("main:not(:has(.config))", "")
@@ -385,4 +394,44 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 	p.sees("항목당 가격")
 	p.isAccessible("a preset in Korean on a phone")
 	p.picture("config-phone")
+}
+
+// checkMerges verifies that a merge changes only what one of the two operators changed.
+func (p configPage) checkMerges() {
+	p.t.Helper()
+	param := func(members string) string { return `{"presets":{"p":{"params":{"x":{` + members + `}}}}}` }
+	for _, c := range []struct{ name, base, mine, theirs, want, conflicts string }{
+		{
+			"they remove the last product, I add one",
+			`{"payments":{"products":{"a":{"credits":1}}}}`, `{"payments":{"products":{"a":{"credits":1},"b":{"credits":2}}}}`, `{}`,
+			`{"payments":{"products":{"b":{"credits":2}}}}`, "",
+		},
+		{
+			"I remove the last surcharge, they add one",
+			param(`"surcharge":{"2":1}`), param(``), param(`"surcharge":{"2":1,"4":3}`), param(`"surcharge":{"4":3}`), "",
+		},
+		{
+			"both edit a JSON default",
+			param(`"default":{"w":1,"h":1}`), param(`"default":{"w":2,"h":1}`), param(`"default":{"w":1,"h":2}`),
+			param(`"default":{"w":2,"h":1}`), "presets.p.params.x.default",
+		},
+		{
+			"they remove the entry that I edit",
+			`{"webhooks":{"a":{"url":"u"}}}`, `{"webhooks":{"a":{"url":"u","disabled":true}}}`, `{}`,
+			`{"webhooks":{"a":{"url":"u","disabled":true}}}`, "webhooks.a",
+		},
+		{
+			"I switch off what they edit",
+			`{"backup":{"to":"a"}}`, `{}`, `{"backup":{"to":"a","keep":"1d"}}`, `{}`, "backup",
+		},
+	} {
+		got := p.script(fmt.Sprintf(`
+			const { keyOf, merge } = await import('/admin/config/document.js');
+			const { roleOf } = await import('/admin/config/tree.js');
+			const { merged, conflicts } = merge(%s, %s, %s, roleOf);
+			return [JSON.stringify(merged), conflicts.map(keyOf).join()]`, c.base, c.mine, c.theirs))
+		if want := []string{c.want, c.conflicts}; !slices.Equal(got, want) {
+			p.t.Errorf("%s: got %q, want %q", c.name, got, want)
+		}
+	}
 }

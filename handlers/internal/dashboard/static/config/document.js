@@ -67,24 +67,34 @@ export function compare(before, after, path = []) {
 /**
  * Applies the changes from base to mine on top of theirs. Where both changed a value, mine wins
  * and the path is listed in conflicts. A list counts as one value.
- * @type {(base: any, mine: any, theirs: any) => {merged: any, conflicts: Path[]}}
+ * @param {object} base
+ * @param {object} mine
+ * @param {object} theirs
+ * @param {(path: Path) => 'value' | 'entry' | 'container'} roleOf A value is never merged member by
+ *   member. An absent entry was removed, whereas an absent container is only empty.
+ * @returns {{merged: object, conflicts: Path[]}}
  */
-export function merge(base, mine, theirs) {
+export function merge(base, mine, theirs, roleOf) {
   const conflicts = [];
   const equal = (a, b) => compare(a, b).length === 0;
   const visit = (values, path) => {
     const [old, ours, other] = values;
     if (equal(old, ours)) return other;
     if (equal(old, other) || equal(ours, other)) return ours;
-    if (!isTable(ours) || !isTable(other)) {
+    const role = roleOf(path);
+    const hasMembers = (value) => isTable(value) || (role === 'container' && value === undefined);
+    if (role === 'value' || !hasMembers(ours) || !hasMembers(other)) {
       conflicts.push(path);
       return ours;
     }
-    const entries = keysOf(ours, other).map((key) => {
-      const children = values.map((value) => member(value, key));
-      return [key, visit(children, [...path, key])];
-    });
-    return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+    const entries = keysOf(ours, other)
+      .map((key) => {
+        const children = values.map((value) => member(value, key));
+        return [key, visit(children, [...path, key])];
+      })
+      .filter(([, value]) => value !== undefined);
+    const isOmitted = entries.length === 0 && !(ours && other);
+    return isOmitted ? undefined : Object.fromEntries(entries);
   };
   return { merged: visit([base, mine, theirs], []), conflicts };
 }

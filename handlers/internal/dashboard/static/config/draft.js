@@ -2,7 +2,7 @@
 // survive a visit to another page, a refresh of the active version and an expired session.
 import { createContext, useContext, useState } from '/admin/lib/preact-htm.js';
 import { compare, getIn, keyOf, merge, setIn, startsWith } from '/admin/config/document.js';
-import { isEntry, nodeAt, sectionOf } from '/admin/config/tree.js';
+import { isEntry, nodeAt, roleOf, sectionOf } from '/admin/config/tree.js';
 
 /** @typedef {import('./document.js').Path} Path */
 
@@ -68,7 +68,7 @@ export function useDraft(active, readOnly) {
     },
     /** Moves the changes on top of the active version. */
     rebase() {
-      save(active, merge(base.settings, settings, active.settings).merged);
+      save(active, merge(base.settings, settings, active.settings, roleOf).merged);
       redraw();
     },
     /** @type {(found: {path: Path, reason: string}[]) => void} */

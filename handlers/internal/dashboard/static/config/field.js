@@ -1,5 +1,6 @@
 // One setting: its label, control, errors, help and key.
 import { html } from '/admin/lib/preact-htm.js';
+import { marked } from '/admin/problems.js';
 import { t } from '/admin/words.js';
 import {
   Checkbox,
@@ -19,14 +20,7 @@ import { localized } from '/admin/config/tree.js';
  * Shows text from the reference, in which backticks mark code.
  * @param {{text: string}} props
  */
-export const Prose = ({ text }) =>
-  text.split('`').map((part, i) =>
-    i % 2
-      ? html`
-          <code>${part}</code>
-        `
-      : part,
-  );
+export const Prose = ({ text }) => marked(text);
 
 /** @param {{id?: string, errors: {reason: string}[]}} props */
 export const Errors = ({ id, errors }) =>

@@ -8,7 +8,7 @@ import { compare, findInvalid, keyOf, merge } from '/admin/config/document.js';
 import { useEditor } from '/admin/config/draft.js';
 import { Prose } from '/admin/config/field.js';
 import { check, deploy } from '/admin/config/server.js';
-import { breadcrumb, pathOfField } from '/admin/config/tree.js';
+import { breadcrumb, pathOfField, roleOf } from '/admin/config/tree.js';
 
 /** Lists the errors of the last review, with links to their fields in any section. */
 export function ErrorSummary() {
@@ -45,7 +45,7 @@ export function ErrorSummary() {
 export function Conflict({ active }) {
   const editor = useEditor();
   if (editor.base.version >= active.version) return null;
-  const { conflicts } = merge(editor.base.settings, editor.settings, active.settings);
+  const { conflicts } = merge(editor.base.settings, editor.settings, active.settings, roleOf);
   const title = t('config.conflict')
     .replace('{version}', active.version)
     .replace('{author}', () => active.author || active.by);
@@ -75,6 +75,11 @@ async function countQueued({ before, after }) {
   return classes.filter((c) => presets.has(c.preset)).reduce((sum, c) => sum + c.depth, 0);
 }
 
+// Enter opens the preview and also confirms it, so a key that is held down would deploy unseen.
+function ignoreHeldEnter(event) {
+  if (event.key === 'Enter' && event.repeat) event.preventDefault();
+}
+
 // Preview deploys exactly the settings that it shows, whatever happens to the draft meanwhile.
 function Preview({ preview, onClose, onDeployed }) {
   const dialog = useRef(null);
@@ -92,8 +97,8 @@ function Preview({ preview, onClose, onDeployed }) {
   };
   return html`
     <dialog ref=${dialog} aria-label=${t('config.review')} onclose=${onClose}>
-      <form onSubmit=${submit}>
-        <h2>${t('config.review')}</h2>
+      <form onSubmit=${submit} onKeyDown=${ignoreHeldEnter}>
+        <h2>${t('config.review')} (${compare(preview.before, preview.after).length})</h2>
         <${Difference} before=${preview.before} after=${preview.after} />
         <p>
           ${t('config.deploy.ask')}${' '}

@@ -48,6 +48,16 @@ export const isEntry = (node) => node.name === 'NAME' || node.name === '[]';
 export const nodeAt = (path) =>
   path.reduce((node, key) => node?.children.find((c) => isEntry(c) || c.name === key), root);
 
+/**
+ * Tells merge how to treat a path. The server omits a container once its last member is removed.
+ * @type {(path: Path) => 'value' | 'entry' | 'container'}
+ */
+export function roleOf(path) {
+  const node = nodeAt(path);
+  if (node?.type === 'any') return 'value';
+  return !node || node.switchable || isEntry(node) ? 'entry' : 'container';
+}
+
 /** @type {(path: Path) => {id: string, label: string[]} | undefined} */
 export const sectionOf = (path) => sections.find((section) => section.tables.includes(path[0]));
 

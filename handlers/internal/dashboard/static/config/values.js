@@ -21,6 +21,8 @@ export function parseValue(text, type, { required } = {}) {
   }
   const number = Number(trimmed);
   if (type === 'integer' && /^-?\d+$/.test(trimmed) && Number.isSafeInteger(number)) return number;
+  if (type === 'number' && /^-?[1-9]\d*$/.test(trimmed) && Number.isFinite(number))
+    return JSON.parse(trimmed, exactIntegers); // a 64-bit seed keeps its digits
   if (type === 'number' && Number.isFinite(number)) return number;
   if (type === 'boolean' && /^(true|false)$/.test(trimmed)) return trimmed === 'true';
   return new Invalid(text, t('config.invalid.' + type));

@@ -10,7 +10,8 @@ addWords(
     'config.changed': 'changed',
     'config.changes': 'Changes',
     'config.conflict': '{author} deployed version {version} while you were editing.',
-    'config.conflict.both': 'You also changed these settings. A merge keeps your values:',
+    'config.conflict.both':
+      'You also changed these settings. A merge replaces their value, or their whole list, with yours:',
     'config.conflict.first':
       'Another version was deployed. Merge your changes with it, or discard them.',
     'config.conflict.merge': 'Merge my changes',
@@ -80,7 +81,8 @@ addWords(
     'config.changed': '변경됨',
     'config.changes': '변경 사항',
     'config.conflict': '편집하는 동안 {author}님이 버전 {version}을(를) 배포했습니다.',
-    'config.conflict.both': '다음 설정은 양쪽에서 변경되었습니다. 병합하면 내 값이 유지됩니다:',
+    'config.conflict.both':
+      '다음 설정은 양쪽에서 변경되었습니다. 병합하면 상대방의 값이나 목록 전체가 내 것으로 바뀝니다:',
     'config.conflict.first': '다른 버전이 배포되었습니다. 변경 사항을 병합하거나 취소하세요.',
     'config.conflict.merge': '내 변경 사항 병합',
     'config.default': '기본값',
