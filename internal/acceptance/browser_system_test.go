@@ -57,7 +57,18 @@ func (b *browser) checkStoragePage(c *cluster) {
 		const [from, until] = [...document.querySelectorAll('.card time')].map((time) => Date.parse(time.dateTime));
 		return from <= until && Date.now() - from < 600000;
 	})()`)
+	b.awaitScript("the sections keep their order",
+		`[...document.querySelectorAll('main h2')].map((h) => h.innerText).join() === 'Images,Continuous backup,Database'`)
 	b.isAccessibleOnBothScreens("storage")
+
+	moments, err := chromedp.Run(b.ctx, chromedp.Evaluate[[]string](`[...document.querySelectorAll('.moment')].map((e) => e.innerText)`))
+	if err != nil || len(moments) != 2 {
+		b.t.Fatalf("the ends of the restorable range are %q: %v", moments, err)
+	}
+	for _, at := range moments {
+		c.told(b.t, "", "restore", "--from", repository, "--at", at, "--seal-key", filepath.Join(c.Dir, c.Nodes[0].ID, "seal.key"),
+			"--node", "m1=127.0.0.1", "--drill", "--out", filepath.Join(b.t.TempDir(), "restored"))
+	}
 }
 
 func (b *browser) runSQL(statement string) {
@@ -111,7 +122,7 @@ func (b *browser) checkAuditLabels(c *cluster) {
 	b.visits("audit")
 	b.sees("Set secret")
 	b.sees("Run SQL query")
-	b.visits("audit?search=" + url.QueryEscape("set sec"))
+	b.visits("audit?search=" + url.QueryEscape("et secr"))
 	b.awaitScript("a label finds its action",
 		`[...document.querySelectorAll('td[data-label=Action]')].map((cell) => cell.innerText).join() === 'Set secret'`)
 }

@@ -364,13 +364,16 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	b.do("charts", chromedp.Poll[chromedp.Void](`[...document.querySelectorAll('.chart [role=img]')].filter(c => /requests [0-9.]+|ready [0-9]/.test(c.getAttribute('aria-label'))).length === 2`))
 	b.picture("overview")
 
-	all := []string{"overview", "jobs", "jobs/" + job, "queue", "workers", "users", "users/" + u.id, "payments", "config", "webhooks", "audit", "tail"}
+	all := []string{
+		"overview", "jobs", "jobs/" + job, "queue", "workers", "try", "usage", "users", "users/" + u.id, "payments",
+		"config", "config?section=plans", "storage", "webhooks", "audit", "tail", "sql",
+	}
 	for _, look := range []struct {
 		name  string
 		how   chromedp.Action[chromedp.Void]
 		pages []string
 	}{
-		{"in the light", chromedp.Sleep(0), all},
+		{"in the light", chromedp.EmulateViewport(1440, 1000), all},
 		{"in the dark on a phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
 			_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}})
 			return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 844, chromedp.EmulateMobile, chromedp.EmulateScale(2))))
@@ -380,8 +383,9 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 		b.do(look.name, look.how)
 		for _, page := range look.pages {
 			b.visits(page)
+			b.awaitScript(page+" has loaded", `!/Loading …|불러오는 중/.test(document.querySelector('main').innerText)`)
 			b.isAccessible(page + " " + look.name)
-			b.picture(strings.NewReplacer(" ", "-", "/"+job, "-one", "/"+u.id, "-one").Replace(page + " " + look.name))
+			b.picture(strings.NewReplacer(" ", "-", "?section=", "-", "/"+job, "-one", "/"+u.id, "-one").Replace(page + " " + look.name))
 		}
 	}
 	b.do("log out", chromedp.Click(chromedp.Search("//header//button[last()]")), chromedp.WaitVisible(chromedp.CSS("input[name=token]")))

@@ -34,7 +34,7 @@ func TestBrowser_Large(t *testing.T) {
 	b.sees("Commit latency")
 	for _, page := range []struct{ path, shows string }{
 		{"", "Commit latency"}, {"jobs", job}, {"jobs/" + job, "queued"}, {"queue", "interior"}, {"workers", "50 of 1000"},
-		{"users", "u_large"}, {"users/u_large0000000000001", "pro"}, {"audit", "import"},
+		{"users", "u_large"}, {"users/u_large0000000000001", "pro"}, {"audit", "Import data"},
 	} {
 		began := time.Now()
 		b.visits(page.path)

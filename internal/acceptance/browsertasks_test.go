@@ -115,7 +115,8 @@ func TestBrowser_SupportTasks(t *testing.T) {
 			eventually(t, "it is on free", func() bool { return account().Plan == "free" })
 			c.plan(t, u, "pro")
 		}},
-		{"try dead letters of one error again", 3, 0, func() {
+		{"try dead letters of one error again", 4, 0, func() {
+			h.click("Jobs")
 			h.click("Queue")
 			h.click("Retry")
 			h.click("Retry")
@@ -140,7 +141,8 @@ func TestBrowser_SupportTasks(t *testing.T) {
 			h.click("Roll back to 1")
 			h.sees("presets.seller.price: 4 → 1")
 		}},
-		{"pause a preset of which nothing waits", 3, 0, func() {
+		{"pause a preset of which nothing waits", 4, 0, func() {
+			h.click("Jobs")
 			h.click("Queue")
 			h.sees("Pause all")
 			h.sees("interior")

@@ -63,19 +63,24 @@ function useKeys(help, seeks) {
 const Keys = ({ of }) => html`
   <dialog ref=${of} aria-label=${t('keys')}>
     <h2>${t('keys')}</h2>
-    <ul>
+    <ul class="keys">
       <li>
         <kbd>/</kbd>
         ${' '}${t('keys.search')}
       </li>
       <li>
         <kbd>g</kbd>
-        ${' '}${t('keys.go')}${' '}${Object.entries(letters).map(
-          ([k, p]) => html`
-            <kbd>${k}</kbd>
-            ${' '}${t(p)}${' '}
-          `,
-        )}
+        ${' '}${t('keys.go')}
+        <ul class="shortcuts">
+          ${pages.map(
+            (page) => html`
+              <li>
+                <kbd>${page.key}</kbd>
+                ${' '}${t(page.name)}
+              </li>
+            `,
+          )}
+        </ul>
       </li>
       <li>
         <kbd>?</kbd>

@@ -37,6 +37,16 @@ function Continuous({ backup }) {
       `
     }
     <dl class="members">
+      ${
+        // The cards round to local time, and restore rejects a time just before the first snapshot.
+        from &&
+        html`
+          <dt>${t('backup.earliest')}</dt>
+          <dd><code class="moment">${from}</code></dd>
+          <dt>${t('backup.latest')}</dt>
+          <dd><code class="moment">${backup.restorable_until}</code></dd>
+        `
+      }
       <dt>${t('backup.repository')}</dt>
       <dd><code>${backup.to}</code></dd>
       <dt>${t('backup.snapshot')}</dt>

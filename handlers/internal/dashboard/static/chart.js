@@ -1,12 +1,13 @@
 // Charts over time, drawn by uPlot.
 import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
 import uPlot from '/admin/lib/uplot.js';
+import { locale } from '/admin/format.js';
 import { language } from '/admin/words.js';
 
 const day = 86400;
 
 const clock = (s) =>
-  new Date(s * 1000).toLocaleTimeString([], { hour: 'numeric', minute: '2-digit' });
+  new Date(s * 1000).toLocaleTimeString(locale(), { hour: 'numeric', minute: '2-digit' });
 
 const utcDate = (s) =>
   new Date(s * 1000).toLocaleDateString(language, {

@@ -3,6 +3,13 @@ import { language } from '/admin/words.js';
 
 const missing = '–';
 
+/**
+ * locale returns the dashboard's language with the browser's region, which selects the clock format.
+ * @returns {string}
+ */
+export const locale = () =>
+  navigator.languages.find((tag) => tag.replace(/-[A-Z]{2}$/, '') === language) ?? language;
+
 /** @param {number | null | undefined} n */
 export const number = (n) => (n == null ? missing : n.toLocaleString(language));
 

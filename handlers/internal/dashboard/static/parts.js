@@ -1,5 +1,6 @@
 // What every page is made of.
 import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
+import { locale } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import { get } from '/admin/api.js';
 
@@ -113,7 +114,7 @@ export function When({ at }) {
   const d = new Date(at);
   return html`
     <time datetime=${at} title=${at}>
-      ${d.toDateString() === new Date().toDateString() ? d.toLocaleTimeString() : d.toLocaleString([], { dateStyle: 'medium', timeStyle: 'short' })}
+      ${d.toDateString() === new Date().toDateString() ? d.toLocaleTimeString(locale()) : d.toLocaleString(locale(), { dateStyle: 'medium', timeStyle: 'short' })}
     </time>
   `;
 }

@@ -154,6 +154,8 @@ export function Storage({ status: { value: status, error } }) {
       }
     `;
   const problems = status.problems.filter(isAboutStorage);
+  // Without the section, Preact misplaces the elements after Backups if its last element and the
+  // problems disappear in the same render.
   return html`
     ${title}
     ${
@@ -176,7 +178,7 @@ export function Storage({ status: { value: status, error } }) {
       `
     }
     <${Disks} />
-    <${Backups} continuous=${status.backup} />
+    <section><${Backups} continuous=${status.backup} /></section>
     <h2>${t('storage.database')}</h2>
     <${Database} status=${status} />
   `;

@@ -1,4 +1,5 @@
 import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
+import { locale } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import { Badge, Choice, link, query, same, useFilter, worker } from '/admin/parts.js';
 import { subject } from '/admin/audit.js';
@@ -6,7 +7,7 @@ import { actionLabel } from '/admin/words/audit.js';
 
 const most = 300; // lines that are kept on the page
 const clock = (at) =>
-  new Date(at).toLocaleTimeString([], {
+  new Date(at).toLocaleTimeString(locale(), {
     hourCycle: 'h23',
     hour: '2-digit',
     minute: '2-digit',

@@ -1,7 +1,7 @@
 // The page of one user: account, actions, subscriptions, payments, jobs and ledger.
 import { html } from '/admin/lib/preact-htm.js';
 import { change, get } from '/admin/api.js';
-import { number } from '/admin/format.js';
+import { locale, number } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import {
   Act,
@@ -183,7 +183,7 @@ export function User({ id, may }) {
           <span class="badge failed">
             ${u.deletion.state === 'waiting' ? t('account.deleting') : t('account.deleted')}
           </span>
-          ${' '}${new Date(u.deletion.at).toLocaleString()}
+          ${' '}${new Date(u.deletion.at).toLocaleString(locale())}
         </p>
       `
     }

@@ -6,8 +6,8 @@ import { language } from '/admin/words.js';
 // prettier-ignore
 const actions = [
   ['GrantCredits', 'Grant credits', '크레딧 지급', 'POST /admin/users/{id}/credits'],
-  ['SetPlan', 'Change plan', '플랜 변경', 'PUT /admin/users/{id}/plan'],
-  ['ClearPlanOverride', 'Clear plan override', '수동 플랜 해제', 'DELETE /admin/users/{id}/plan'],
+  ['SetPlan', 'Change plan', '요금제 변경', 'PUT /admin/users/{id}/plan'],
+  ['ClearPlanOverride', 'Clear plan override', '수동 요금제 해제', 'DELETE /admin/users/{id}/plan'],
   ['RevokeUser', 'Revoke user', '사용자 차단', 'POST /admin/users/{id}/revoke'],
   ['RestoreUser', 'Restore access', '접근 복원'],
   ['LinkUser', 'Link sign-in provider', '로그인 수단 연결', 'POST /admin/users/{id}/links'],
@@ -85,14 +85,14 @@ export function actionLabel(action) {
 }
 
 /**
- * searchTerm returns the stored action if the text is the start of exactly one label and is more
+ * searchTerm returns the stored action if the text is part of exactly one label and is more
  * than an English word. Otherwise it returns the text, which can match an operator or a target.
  * @param {string} text
  */
 export function searchTerm(text) {
-  const start = text.toLowerCase();
+  const wanted = text.toLowerCase();
   const stored = actions.flatMap(([action, , , ...routes]) => [action, ...routes]);
-  const exact = stored.find((action) => actionLabel(action).toLowerCase() === start);
-  const rows = actions.filter((row) => labelOf(row).toLowerCase().startsWith(start));
+  const exact = stored.find((action) => actionLabel(action).toLowerCase() === wanted);
+  const rows = actions.filter((row) => labelOf(row).toLowerCase().includes(wanted));
   return exact ?? (rows.length === 1 && /[^!-~]/.test(text) ? rows[0][0] : text);
 }
