@@ -96,6 +96,9 @@ func render(ctx context.Context, file []byte, side int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
+	if format == "webp" {
+		expandVideoRange(img)
+	}
 	small := upright(shrink(img, side), orientationOf(file, format))
 	var out bytes.Buffer
 	err = jpeg.Encode(&out, small, &jpeg.Options{Quality: jpegQuality})

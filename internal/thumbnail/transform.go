@@ -3,10 +3,39 @@ package thumbnail
 import (
 	"bytes"
 	"image"
+	"math"
 
 	"github.com/bep/imagemeta"
 	"golang.org/x/image/draw"
 )
+
+// expandVideoRange corrects the colors of a lossy WebP in place. Its samples have the range of
+// BT.601 video, but image.YCbCr assumes the full range of JPEG, so black would be gray.
+func expandVideoRange(img image.Image) {
+	var planes *image.YCbCr
+	switch img := img.(type) {
+	case *image.YCbCr:
+		planes = img
+	case *image.NYCbCrA:
+		planes = &img.YCbCr
+	default: // lossless
+		return
+	}
+	stretch(planes.Y, 16, 0, 255.0/219)
+	stretch(planes.Cb, 128, 128, 255.0/224)
+	stretch(planes.Cr, 128, 128, 255.0/224)
+}
+
+// stretch replaces each sample with (sample - from) * gain + to.
+func stretch(samples []byte, from, to, gain float64) {
+	var table [256]byte
+	for i := range table {
+		table[i] = byte(min(max(math.Round((float64(i)-from)*gain+to), 0), 255))
+	}
+	for i, sample := range samples {
+		samples[i] = table[sample]
+	}
+}
 
 // shrink scales an image down to fit a square, on a white background. It samples the image at up to
 // four times the target size and then halves it, which averages the samples.
