@@ -37,7 +37,7 @@ type Worker struct {
 	MaxMegapixels int
 
 	// Loaded lists the presets whose models are warm in memory; the cluster prefers to send those. It is asked before each poll
-	// and whenever work begins. Nil: nobody knows.
+	// and whenever work begins, possibly while Handle runs and from several goroutines. Nil: nobody knows.
 	Loaded func() []string
 
 	// Handle makes one picture. It should heed its context, which ends when the item was canceled, the lease was lost, its

@@ -163,13 +163,13 @@ func (s *shift) process(life, ctx context.Context, l *lease, t *task) {
 func (p *pipeline) demand(ctx context.Context) (items int, prefetch bool) {
 	for ctx.Err() == nil {
 		p.mu.Lock()
-		idle, backedUp := p.slots-len(p.running)-len(p.waiting), p.backedUp()
+		idle, mayLease := p.slots-len(p.running)-len(p.waiting), p.mayLease()
 		delay, forecast := p.prefetchDelay()
 		changed := p.changed
 		p.mu.Unlock()
 		var due <-chan time.Time
 		switch {
-		case backedUp:
+		case !mayLease:
 		case idle > 0:
 			return min(idle, mostItems), false
 		case forecast && delay <= 0:
@@ -281,6 +281,12 @@ func (p *pipeline) broadcast() {
 }
 
 func (p *pipeline) backedUp() bool { return p.uploading >= maxUploading*p.slots }
+
+// mayLease reports whether more items may be leased. A retry waits for all uploads to end, so other
+// slots must not keep adding new ones.
+func (p *pipeline) mayLease() bool {
+	return !p.backedUp() && !slices.ContainsFunc(p.waiting, (*task).isRetry)
+}
 
 // lead returns how long before a slot is free its next item should be leased.
 func (p *pipeline) lead() time.Duration { return min(slices.Max(p.fetchTime)*3/2, maxLead) }

@@ -63,10 +63,14 @@ func (b *slowStore) checkOutputs() {
 func newSlowStore(t *testing.T, items int) *slowStore {
 	b := &slowStore{broker: newBroker(items), t: t}
 	b.shape = func(g *Grant) {
-		item := &g.Items[0]
-		g.Attempt = 1 + len(b.items[item.Idx].reports)
-		item.InputURL = fmt.Sprint("http://", hosts[0], "/in/", item.Idx)
-		item.OutputURL = fmt.Sprint("http://", hosts[0], "/out/", item.Idx)
+		g.Attempt = 1
+		for n := range g.Items {
+			item := &g.Items[n]
+			g.Attempt = max(g.Attempt, 1+len(b.items[item.Idx].reports))
+			item.InputURL = fmt.Sprint("http://", hosts[0], "/in/", item.Idx)
+			item.OutputURL = fmt.Sprint("http://", hosts[0], "/out/", item.Idx)
+			item.PreviewURL = fmt.Sprint("http://", hosts[0], "/preview/", item.Idx)
+		}
 	}
 	return b
 }
@@ -245,6 +249,31 @@ func TestPipeline_RetryRunsAlone(t *testing.T) {
 			return err
 		})
 		b.until(t, "8 finals", func() bool { return b.finals() == 8 })
+		w.end(t)
+	})
+}
+
+// The uploads of the other slot overlap each other, so they end only if the worker stops leasing.
+func TestPipeline_RetryIsNotStarvedByOtherSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const items, retry = 30, 6
+		b := newSlowStore(t, items)
+		b.items[retry].reports = []ItemResult{{Status: Failed}}
+		var leased time.Time
+		shape := b.shape
+		b.shape = func(g *Grant) {
+			shape(g)
+			if g.Attempt > 1 && leased.IsZero() {
+				leased = time.Now()
+			}
+		}
+		w := b.run(Worker{Pipeline: true, Slots: 2}, nil, func(ctx context.Context, item *Item) error {
+			if item.Idx == retry && time.Since(leased) > 2*time.Second {
+				t.Errorf("the retry started %v after its first lease", time.Since(leased))
+			}
+			return errors.Join(labor(ctx, 100*time.Millisecond), item.UploadPreview(ctx, strings.NewReader("small")))
+		})
+		b.until(t, "all finals", func() bool { return b.finals() == items })
 		w.end(t)
 	})
 }

@@ -2141,6 +2141,10 @@ class _Pipeline:
     def backed_up(self) -> bool:
         return len(self.uploading) >= MAX_UPLOADING * len(self._slots)
 
+    def may_lease(self, waiting: list[_Task]) -> bool:
+        """A retry waits for all uploads to end, so other slots must not keep adding new ones."""
+        return not self.backed_up() and not any(task.lease.is_retry for task in waiting)
+
     def may_start(self, task: _Task, now: float) -> bool:
         if self.backed_up() or (task.lease.is_retry and self.uploading):
             return False
@@ -2709,7 +2713,7 @@ class _Supervisor:
         idle = sum(slot.ready and not slot.task for slot in self.slots) - len(self.waiting)
         free = max(idle * self.w.slots if self.whole else idle, 0)
         turn = 0
-        if self._leaving() or self.paused or (self.pipeline and self.pipeline.backed_up()):
+        if self._leaving() or self.paused or (self.pipeline and not self.pipeline.may_lease(self.waiting)):
             free = 0
         elif self.pipeline and not free and self.pipeline.prefetch_at(self.waiting, now) <= now:
             turn = self.pipeline.turn

@@ -306,6 +306,11 @@ class ForecastTest(unittest.TestCase):
         }.items():
             self.assertEqual(at, math.inf, why)
 
+    def test_nothing_is_leased_while_a_retry_waits(self):
+        pipeline = self.pipeline(1.0)
+        self.assertTrue(pipeline.may_lease([self.task()]))
+        self.assertFalse(pipeline.may_lease([self.task(), self.task(attempt=2)]))
+
     def test_uploads_hold_back_a_retry_first_and_then_every_item(self):
         pipeline = self.pipeline(1.0)
         pipeline.upload(self.task(), {})
