@@ -341,6 +341,20 @@ func TestBook_WhatIsNamedIsNotRenewed(t *testing.T) {
 	})
 }
 
+func TestBook_LeasesRenewedTogetherExpireTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, requested := newBook(), time.Now()
+		for fence := range uint64(3) {
+			b.add(fsm.LeaseRow{Fence: fence, Job: "j", TTL: int64(time.Minute)}, int64(10*time.Second))
+			b.renewAt(fence, requested)
+			time.Sleep(time.Millisecond) // virtual: the thread was preempted
+		}
+		if out, _, _ := b.due(requested.Add(time.Minute)); len(out) != 3 {
+			t.Errorf("leases %v expired, want all three", out)
+		}
+	})
+}
+
 // The book is looked through only when a lease may have run out; what it says then is what looking through it always would say.
 func TestBook_WhenNothingIsDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

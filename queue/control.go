@@ -78,6 +78,7 @@ func (b *broker) renewAll(ask ControlAsk, listen chan<- struct{}) (jobs []string
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.parked.workers.Add(ask.Worker, listen)
+	now := time.Now()
 	for _, l := range ask.Leases {
 		r := b.book.leases[l.Fence]
 		if r == nil || r.lease.Worker != ask.Worker {
@@ -85,7 +86,7 @@ func (b *broker) renewAll(ask ControlAsk, listen chan<- struct{}) (jobs []string
 		}
 		b.parked.jobs.Add(r.lease.Job, listen)
 		jobs = append(jobs, r.lease.Job)
-		if b.book.renew(l.Fence) {
+		if b.book.renewAt(l.Fence, now) {
 			b.progress.note(r.lease.Job, l.Progress, r.lease.Granted)
 		}
 	}

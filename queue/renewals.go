@@ -64,12 +64,16 @@ func (b *book) remove(fence uint64) (job string, last bool) {
 }
 
 // renew gives a lease a full TTL from now; false if the book has it not, or not any more.
-func (b *book) renew(fence uint64) bool {
+func (b *book) renew(fence uint64) bool { return b.renewAt(fence, time.Now()) }
+
+// renewAt is renew with a given time. Leases that are renewed with the same time expire in one
+// command, which counts as one fault of their worker.
+func (b *book) renewAt(fence uint64, now time.Time) bool {
 	r := b.leases[fence]
 	if r == nil || r.named {
 		return false
 	}
-	r.until, r.confirmed = time.Now().Add(time.Duration(r.lease.TTL)), true
+	r.until, r.confirmed = now.Add(time.Duration(r.lease.TTL)), true
 	b.expect(r) // a TTL may be shorter than what it had to be confirmed
 	return true
 }
