@@ -35,7 +35,7 @@ func TestPythonPipeline_OutOfMemory(t *testing.T) {
 	t.Parallel()
 	f := farm(t)
 	u, job := f.job(t, "ok", "ok", "ok", "huge", "ok", "ok")
-	f.hand(t, "a", "--pipeline")
+	f.up(t, f.hand(t, "a", "--pipeline")) // so that starting Python does not count toward the job's timeout
 	want := slices.Repeat([]string{"made by a, attempt 1 of 1"}, 6)
 	want[3] = "made by a, attempt 2 of 1"
 	says(t, f.made(t, u, job), want...)

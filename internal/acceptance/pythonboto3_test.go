@@ -44,6 +44,11 @@ func TestPython_WorkerWrittenForR2(t *testing.T) {
 		j := u.job(t, 0, ticket.JobID)
 		return j.DoneItems+j.FailedItems == 6
 	})
+	// The last download starts after the sixth callback. If the kill cut its body, boto3 would not retry it.
+	eventually(t, "the other four are downloaded", func() bool {
+		waiting, err := filepath.Glob(gate + ".waiting.*")
+		return err == nil && len(waiting) == 4
+	})
 	lead := c.leader(t)
 	c.Nodes[lead].Kill()
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {

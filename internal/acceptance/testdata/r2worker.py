@@ -23,8 +23,10 @@ def process_job(message):
             picture = s3.get_object(Bucket=BUCKET, Key=item["input_key"])["Body"].read()[HEAD:]
             if picture.startswith(b"bad"):
                 raise ValueError("cannot identify image file")
-            while picture.startswith(b"late") and not os.path.exists(os.environ["GATE"]):
-                time.sleep(0.02)
+            if picture.startswith(b"late"):
+                open("%s.waiting.%d" % (os.environ["GATE"], item["idx"]), "w").close()
+                while not os.path.exists(os.environ["GATE"]):
+                    time.sleep(0.02)
             if picture.startswith(b"large"):
                 s3.upload_fileobj(io.BytesIO(picture[::-1]), BUCKET, item["output_key"], ExtraArgs={"ContentType": "image/png"})
             else:
