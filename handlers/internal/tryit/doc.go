@@ -10,7 +10,7 @@
 //   - Credits come from ordinary grants, so the ledger balances.
 //   - An upload is relayed only to an input of a test user's job. The caller supplies no URL or key.
 //
-// # Rejected alternatives
+// # Why not
 //
 //   - POST /auth/anon from the browser. It counts as a sign-up, receives start credits, depends on
 //     App Check and leaves a device hash that opens the account.
