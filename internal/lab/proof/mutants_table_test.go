@@ -303,7 +303,7 @@ var otherMutants = []mutant{
 	},
 	{
 		Name: "index-not-updated", Breaks: "an index keeps the old position of an updated record",
-		File: "store/index.go", Old: "		if !slices.Contains(to, p) {\n", New: "		if false {\n",
+		File: "store/index.go", Old: "		if slices.Contains(to, p) {\n", New: "		if true {\n",
 		By: check{"store", "^TestIndex_", nil},
 	},
 	{
