@@ -397,13 +397,17 @@ func (s *Handlers) adminPictures(c *api.Call, in api.PathID[resource.JobID]) (ou
 			}
 			p.OutputURL, p.PreviewURL, p.Files = d.OutputURL, d.PreviewURL, d.Files
 		}
-		input := j.FirstInputKey(fsm.Item{Idx: it.Idx})
-		if _, there := j.View.StoredFile(input); there {
+		input := j.FirstInputKey(it)
+		if _, there := j.View.StoredFile(input); there && presign.ImageKeyProblem(j.User, input) == "" {
 			if _, p.InputURL, err = l.Input(j.View, input, presign.DownloadTTL); err != nil {
 				return out, err
 			}
 		}
 		out.Pictures = append(out.Pictures, p)
+	}
+	if j.Files == nil && s.Objects.Outside() != nil {
+		err = addExternalInputURLs(&out, l, j)
+		return out, err
 	}
 	err = addInputURLs(&out, l, j)
 	return out, err

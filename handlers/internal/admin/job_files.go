@@ -58,6 +58,17 @@ func addInputURLs(pictures *client.JobPictures, links presign.Links, j resource.
 	return err
 }
 
+// addExternalInputURLs adds the inputs in an external S3 that have no record, such as those of an
+// imported job. The job must have one input per item.
+func addExternalInputURLs(pictures *client.JobPictures, links presign.Links, j resource.Job) error {
+	inputs, err := links.Inputs(j.View, j.Job, j.Items())
+	for _, input := range inputs {
+		picture := &pictures.Pictures[input.Idx]
+		picture.InputURL = cmp.Or(picture.InputURL, input.URL)
+	}
+	return err
+}
+
 // The longer side of a thumbnail, in pixels.
 const (
 	minThumbnailSide     = 16

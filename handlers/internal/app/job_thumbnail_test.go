@@ -5,9 +5,11 @@ import (
 	"image"
 	"image/jpeg"
 	"image/png"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers"
 	"github.com/akfldk1028/stoker/handlers/internal/api"
@@ -85,6 +87,28 @@ func TestThumbnail_InBothStores(t *testing.T) {
 			{"idx": 0, "status": "done", "output_key": item["output_key"], "preview_key": item["preview_key"]},
 		}}))
 		expectThumbnail(h, path, 50, 480)
+	}
+}
+
+// TestPictures_IncludeImportedInputs checks the URL without which the dashboard reports that the
+// input has expired. An imported input keeps its key, and has no record in an external S3.
+func TestPictures_IncludeImportedInputs(t *testing.T) {
+	h, _ := newOutsideHouse(t)
+	_, otherUsersKeys := jobWithInputs(h.SignUp("pro"), blankPNG(t, 1, 1))
+	then := time.Unix(1e9, 0)
+	h.Import(apitest.JSON{
+		"users": []client.OldUser{{ID: "old", Plan: "free", CreatedAt: then}},
+		"jobs": []client.OldJob{{
+			ID: "j1", User: "old", Status: client.Done, Preset: "interior", CreatedAt: then, FinishedAt: then,
+			Items: []client.OldItem{{Status: client.Done, Input: "2019/a.jpg"}, {Status: client.Done, Input: otherUsersKeys[0]}},
+		}},
+	})
+	got := decodeData[client.JobPictures](t, h.Expect(200, h.AdminRequest("GET", "/admin/jobs/j1/pictures", nil)))
+	if url := got.Pictures[0].InputURL; !strings.Contains(url, "/2019/a.jpg?") {
+		t.Errorf("the imported input has the URL %q", url)
+	}
+	if url := got.Pictures[1].InputURL; url != "" {
+		t.Errorf("another user's input has the URL %q", url)
 	}
 }
 
