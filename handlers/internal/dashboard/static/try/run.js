@@ -192,7 +192,7 @@ function Item({ job, item, urls, progress }) {
       }
       ${(urls?.files ?? []).map(
         (file) => html`
-          <${Output} key=${file.name} job=${job} file=${file} item=${item} />
+          <${Output} key=${file.name} job=${job} file=${file} item=${item} urls=${urls} />
         `,
       )}
       ${
@@ -206,8 +206,9 @@ function Item({ job, item, urls, progress }) {
 }
 
 // Output shows a thumbnail of an image. The browser loads an original only through the link.
-function Output({ job, item, file }) {
-  const hasPreview = file.key === item.output_key && item.preview_key;
+function Output({ job, item, file, urls }) {
+  // A preview can expire before its output.
+  const hasPreview = file.key === item.output_key && Boolean(urls.preview_url);
   const isImage = file.content_type.startsWith('image/');
   return html`
     <figure>
