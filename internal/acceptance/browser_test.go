@@ -383,7 +383,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 		b.do(look.name, look.how)
 		for _, page := range look.pages {
 			b.visits(page)
-			b.awaitScript(page+" has loaded", `!/Loading …|불러오는 중/.test(document.querySelector('main').innerText)`)
+			b.awaitScript(page+" has loaded", `![...document.querySelectorAll('main :is(p, td):not(dialog *)')].some((e) => /^(Loading|불러오는 중) …$/.test(e.innerText))`)
 			b.isAccessible(page + " " + look.name)
 			b.picture(strings.NewReplacer(" ", "-", "?section=", "-", "/"+job, "-one", "/"+u.id, "-one").Replace(page + " " + look.name))
 		}

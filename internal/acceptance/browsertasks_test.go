@@ -100,7 +100,7 @@ func TestBrowser_SupportTasks(t *testing.T) {
 		{"give credits back", 2, 32, func() {
 			before := account().Credits
 			h.press("gu")
-			h.seek(u.id[4:12])
+			h.seek(u.id[:8])
 			h.click("Grant credits")
 			h.press("3\torder 4711")
 			h.click("Grant credits")
@@ -108,7 +108,7 @@ func TestBrowser_SupportTasks(t *testing.T) {
 		}},
 		{"change a plan", 4, 12, func() {
 			h.press("gu")
-			h.seek(u.id[4:12])
+			h.seek(u.id[:8])
 			h.click("Change plan")
 			h.choose("free")
 			h.click("Change plan")
@@ -124,7 +124,7 @@ func TestBrowser_SupportTasks(t *testing.T) {
 		}},
 		{"shut a user out", 2, 12, func() {
 			h.press("gu")
-			h.seek(u.id[4:12])
+			h.seek(u.id[:8])
 			h.click("Revoke")
 			h.click("Revoke")
 			eventually(t, "it is out", func() bool { return account().Revoked })

@@ -84,7 +84,7 @@ export function Overview({ status: { value: s, error } }) {
     <dl class="cards">
       <${Card} name=${t('members')}>
         ${voters.filter((m) => m.alive).length} / ${voters.length}${' '}
-        <small>${lead ? `${t('leader')} ${lead.id}` : t('noleader')}</small>
+        <small class="note">${lead ? `${t('leader')} ${lead.id}` : t('noleader')}</small>
       <//>
       <${Card} name=${t('ready')} page="queue">
         ${Object.values(s.queue.ready).reduce((a, b) => a + b, 0)}

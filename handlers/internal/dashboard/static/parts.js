@@ -146,6 +146,12 @@ function Heading({ column, sort, order, onSort }) {
   `;
 }
 
+/**
+ * numeric returns a right-aligned column for Table.
+ * @param {string} key The key of the column's label.
+ */
+export const numeric = (key) => ({ label: t(key), numeric: true });
+
 // Table says what is not there. Rows are arrays of cells; on a phone each is a card, whose lines bear the names of the columns. The roles
 // stay when it is laid out so.
 //

@@ -9,6 +9,7 @@ import {
   Table,
   When,
   link,
+  numeric,
   span,
   usePoll,
   useSettings,
@@ -86,7 +87,7 @@ export function Queue({ may }) {
     <${Table}
       caption=${t('queue')}
       none=${t('queue.none')}
-      head=${[t('preset'), t('depth'), t('retrying'), t('oldest'), '']}
+      head=${[t('preset'), t('depth'), numeric('retrying'), numeric('oldest'), '']}
       rows=${rows}
     />
     <p class="buttons">${turn('*', all, '.all')}</p>
@@ -136,7 +137,7 @@ function Dead({ may }) {
     <${Table}
       caption=${t('dead')}
       none=${value ? t('dead.none') : t('loading')}
-      head=${[t('lasterror'), t('items'), t('preset'), t('at'), '']}
+      head=${[t('lasterror'), numeric('items'), t('preset'), t('at'), '']}
       rows=${(value?.groups || []).map((g) => {
         const key = g.preset + g.error,
           shown = open === key ? g.jobs : g.jobs.slice(0, 2);

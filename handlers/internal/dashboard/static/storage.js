@@ -3,7 +3,7 @@ import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { Backups } from '/admin/backups.js';
 import { number, percent } from '/admin/format.js';
-import { Badge, Card, Failure, Long, Table, When, bytes, usePoll } from '/admin/parts.js';
+import { Badge, Card, Failure, Long, Table, When, bytes, numeric, usePoll } from '/admin/parts.js';
 import { Problems, isAboutStorage } from '/admin/problems.js';
 import { t } from '/admin/words.js';
 import '/admin/words/storage.js';
@@ -117,7 +117,6 @@ function diskCells(disk) {
 function Disks() {
   const { value, error } = usePoll(() => get('/admin/objects'), 10000, []);
   const disks = (value?.nodes ?? []).toSorted((a, b) => a.id.localeCompare(b.id));
-  const numeric = (key) => ({ label: t(key), numeric: true });
   return html`
     <${Failure} error=${error} />
     <${Table}

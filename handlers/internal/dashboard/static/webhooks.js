@@ -1,7 +1,18 @@
 import { html, useState } from '/admin/lib/preact-htm.js';
 import { change, get } from '/admin/api.js';
 import { t } from '/admin/words.js';
-import { Act, Badge, Failure, Long, Table, When, query, usePages, usePoll } from '/admin/parts.js';
+import {
+  Act,
+  Badge,
+  Failure,
+  Long,
+  Table,
+  When,
+  numeric,
+  query,
+  usePages,
+  usePoll,
+} from '/admin/parts.js';
 
 const path = (name) => `/admin/webhooks/${encodeURIComponent(name)}`;
 
@@ -22,7 +33,7 @@ export function Webhooks({ may }) {
     <${Table}
       caption=${t('webhooks')}
       none=${value ? t('webhooks.none') : t('loading')}
-      head=${[t('name'), t('state'), t('ahead'), t('tried'), t('givenup'), t('lostevents'), t('arrived'), t('lasterror'), '']}
+      head=${[t('name'), t('state'), numeric('ahead'), numeric('tried'), numeric('givenup'), numeric('lostevents'), numeric('arrived'), t('lasterror'), '']}
       rows=${hooks.map((h) => ({
         key: h.name,
         cells: [
@@ -99,7 +110,7 @@ function Deliveries({ name, may }) {
     <${Table}
       caption=${`${t('deliveries')} ${name}`}
       none=${list.value ? t('deliveries.none') : t('loading')}
-      head=${[t('event'), t('job'), t('status'), t('attempts'), t('lasttried'), t('nexttry'), t('lasterror'), '']}
+      head=${[t('event'), t('job'), t('status'), numeric('attempts'), t('lasttried'), t('nexttry'), t('lasterror'), '']}
       rows=${(list.value?.rows || []).map((d) => ({
         key: d.id,
         cells: [

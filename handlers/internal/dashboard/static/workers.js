@@ -8,6 +8,7 @@ import {
   Search,
   Table,
   When,
+  numeric,
   query,
   useFilter,
   usePages,
@@ -36,7 +37,7 @@ export function Workers({ may }) {
     <${Table}
       caption=${t('workers')}
       none=${value ? (f.search ? t('jobs.nomatch') : t('workers.none')) : t('loading')}
-      head=${[t('worker'), t('state'), t('loaded'), t('inwork'), t('series.done'), t('fails'), t('lost'), t('lastgrant'), '']}
+      head=${[t('worker'), t('state'), t('loaded'), numeric('inwork'), numeric('workers.done'), numeric('fails'), numeric('lost'), t('lastgrant'), '']}
       rows=${rows.map((w) => ({
         key: w.worker_id,
         cells: [
