@@ -26,7 +26,8 @@ const pages = [
 
 // subject leads to what was acted on.
 export function subject(action, id) {
-  const page = id && pages.find(([of]) => of.test(action))?.[1];
+  if (!id) return null;
+  const page = pages.find(([of]) => of.test(action))?.[1];
   if (/Worker/.test(action)) return worker(id);
   return page === 'users' || page === 'jobs'
     ? link(page, id)
