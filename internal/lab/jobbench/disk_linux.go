@@ -26,19 +26,33 @@ const syncAttribute = 0x8
 
 // setSyncAttribute sets the attribute on a directory.
 func setSyncAttribute(dir string) error {
+	if err := setAttribute(dir, syncAttribute); err != nil {
+		return fmt.Errorf("chattr +S %s: %w: specify a directory on ext4 or XFS with --dir", dir, err)
+	}
+	return nil
+}
+
+// topDirAttribute is FS_TOPDIR_FL, which chattr shows as T.
+const topDirAttribute = 0x20000
+
+// spreadSubdirectories makes ext4 place each new subdirectory of dir in an unused part of the disk.
+// Without a journal, ext4 steps over all recently deleted inodes whenever it creates a file near
+// them, so a system would otherwise pay for the files of the previous measurement.
+func spreadSubdirectories(dir string) {
+	_ = setAttribute(dir, topDirAttribute) // other file systems neither have nor need it
+}
+
+func setAttribute(dir string, attribute uint32) error {
 	file, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	flags, err := unix.IoctlGetUint32(int(file.Fd()), unix.FS_IOC_GETFLAGS)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(file.Fd()), unix.FS_IOC_SETFLAGS, int(flags|syncAttribute))
-	}
 	if err != nil {
-		return fmt.Errorf("chattr +S %s: %w: specify a directory on ext4 or XFS with --dir", dir, err)
+		return err
 	}
-	return nil
+	return unix.IoctlSetPointerInt(int(file.Fd()), unix.FS_IOC_SETFLAGS, int(flags|attribute))
 }
 
 // hasSyncAttribute reports whether writes to a file are synchronous.

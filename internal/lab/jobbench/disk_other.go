@@ -10,6 +10,8 @@ func freeDiskSpace(string) (int64, error) {
 
 func setSyncAttribute(string) error { return errors.ErrUnsupported }
 
+func spreadSubdirectories(string) {}
+
 func hasSyncAttribute(string) bool { return false }
 
 func syncFilesystem(string) {}

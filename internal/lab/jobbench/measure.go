@@ -35,7 +35,15 @@ func withLoad(ctx context.Context, parent string, start starter, w workload, use
 		err = errors.Join(err, os.RemoveAll(dir))
 		syncFilesystem(parent) // so that the next system does not pay for the removal
 	}()
-	sys, err := start(ctx, dir, w.phones)
+	if err := os.Chmod(dir, 0o711); err != nil { // PostgreSQL may run as another user
+		return err
+	}
+	spreadSubdirectories(dir)
+	data, err := os.MkdirTemp(dir, "data-") // ext4 chooses the place by the hash of this name
+	if err != nil {
+		return err
+	}
+	sys, err := start(ctx, data, w.phones)
 	if err != nil {
 		return err
 	}
