@@ -39,16 +39,15 @@ type delivery struct {
 	stored []string // members that have a durable copy
 }
 
-// deliver starts the given number of copies of a draft of size bytes. The delivery owns the draft
-// from now on: call close instead of Draft.Close.
-func (p *peers) deliver(upload context.Context, w *Draft, b Blob, size int64, copies int) *delivery {
+// deliver starts the given number of copies of a draft of size bytes, on the first of the members.
+// The delivery owns the draft from now on: call close instead of Draft.Close.
+func (p *peers) deliver(upload context.Context, w *Draft, b Blob, size int64, members []string, copies int) *delivery {
 	ctx := node.WithRequest(context.Background(), node.RequestOf(upload))
 	ctx, cancel := context.WithCancel(node.WithTraceparent(ctx, node.Traceparent(upload)))
 	d := &delivery{
 		peers: p, draft: w, stop: cancel, detach: context.AfterFunc(upload, cancel),
 		sealed: make(chan struct{}), first: make(chan struct{}), done: make(chan struct{}),
 	}
-	members := p.order(b, p.others())
 	// A member that has failed lately or is down gets a copy only if the upload depends on it.
 	atOnce := max(1, min(copies, p.countTrusted(members)))
 	send := func(ctx context.Context, member string) error { return p.put(ctx, member, w, b, size) }

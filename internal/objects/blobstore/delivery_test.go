@@ -46,7 +46,7 @@ func deliverTwo(t *testing.T, ctx context.Context, p *peers, b Blob, body string
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := p.deliver(ctx, w, b, int64(len(body)), 2)
+	d := p.deliver(ctx, w, b, int64(len(body)), p.order("u1", p.others()), 2)
 	if _, err := io.WriteString(w, body); err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestPeers_OrderAgreesWithRepair(t *testing.T) {
 	seats := []string{"n1", "n2", "n3", "n4", "n5"}
 	for i := range 100 {
 		o := fsm.Object{Bucket: "photos", Key: photo, Upload: fmt.Sprint("u", i)}
-		chosen := new(peers).order(BlobOf(o), seats[1:])[:2]
+		chosen := new(peers).order(o.Upload, seats[1:])[:2]
 		o.Nodes = []string{"n1", chosen[i%2]}
 		for _, id := range seats {
 			if want := id == chosen[1-i%2]; due(o, id, seats, 3) != want {

@@ -29,6 +29,11 @@
 //
 // # An object in parts
 //
+// All parts of an upload go to the members that the upload's ID selects. A part on any other member
+// would never be removed: a record refers to it, but none names that member as a holder. The
+// completed record names the members that are recorded for every part, which may be fewer than two
+// until the others have reported their copies.
+//
 // A part is a blob like any other: durable on two nodes before its 200. The object's
 // record lists them ([fsm.Segment]) and completing is one command that moves no
 // byte; [Store.Open] reads over the files, each from wherever it is, and a range
@@ -97,7 +102,7 @@
 //   - A file under a blob's name is whole and synced, and its folder was synced
 //     before anybody was told of it. It is never written again: another upload
 //     of the same key is another blob.
-//   - A record that is acknowledged names at least two nodes, or the only one. Each has synced
+//   - An acknowledged upload or part names at least two nodes, or the only one. Each has synced
 //     and verified its copy before the record is proposed. Whom it
 //     names later said so itself, after its copy was durable; who has lost its copy
 //     takes that back as soon as it notices.

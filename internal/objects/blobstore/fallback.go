@@ -23,7 +23,7 @@ func (s *Store) SetFallback(open Fallback) { s.fallback.Store(&open) }
 // another member if it can, and otherwise copies the piece from the fallback first.
 func (s *Store) fetchOrRecover(record, piece fsm.Object, off, n int64) (io.ReadCloser, error) {
 	b := BlobOf(piece)
-	remote, fetchErr := s.fetch(record, piece, off, n, s.peers.holders(b, piece))
+	remote, fetchErr := s.fetch(record, piece, off, n, s.peers.holders(piece))
 	if fetchErr == nil {
 		return remote, nil
 	}

@@ -36,10 +36,4 @@ func ParseBlob(name string) (Blob, bool) {
 	return Blob(name), upload != "" && len(upload) <= 64 && only(upload, "abcdefghijklmnopqrstuvwxyz0123456789")
 }
 
-// upload returns the ID of the upload that wrote the blob.
-func (b Blob) upload() string {
-	_, upload, _ := strings.Cut(string(b), "-")
-	return upload
-}
-
 func only(s, alphabet string) bool { return strings.Trim(s, alphabet) == "" }

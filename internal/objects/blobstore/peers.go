@@ -53,9 +53,10 @@ func (p *peers) downLast(members []string) []string {
 }
 
 // order lists members, with those that failed lately or are down last. The others are in the order
-// in which repair assigns copies (see due), so an upload and repair choose the same members.
-func (p *peers) order(b Blob, members []string) []string {
-	members = slices.SortedFunc(slices.Values(members), byRank(fsm.Object{Upload: b.upload()}))
+// in which repair assigns the copies of the object with this upload ID (see due), so an upload and
+// repair choose the same members.
+func (p *peers) order(uploadID string, members []string) []string {
+	members = slices.SortedFunc(slices.Values(members), byRank(fsm.Object{Upload: uploadID}))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	bad := func(i int) bool { return time.Since(p.failed[members[i]]) < distrust }
@@ -172,11 +173,11 @@ type declined struct {
 
 func (d *declined) Error() string { return d.said }
 
-// holders lists the other members, those first that are recorded to hold the blob; who
+// holders lists the other members, those first that are recorded to hold the object; who
 // is not in the record may have a copy by now.
-func (p *peers) holders(b Blob, o fsm.Object) []string {
+func (p *peers) holders(o fsm.Object) []string {
 	others := p.others()
 	recorded := slices.DeleteFunc(slices.Clone(others), func(m string) bool { return !o.Holds(m) })
 	unrecorded := slices.DeleteFunc(slices.Clone(others), o.Holds)
-	return p.downLast(append(p.order(b, recorded), p.order(b, unrecorded)...))
+	return p.downLast(append(p.order(o.Upload, recorded), p.order(o.Upload, unrecorded)...))
 }

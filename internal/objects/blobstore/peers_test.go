@@ -82,7 +82,7 @@ func send(t *testing.T, p *peers, b Blob, pieces ...string) (string, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := p.deliver(t.Context(), w, b, int64(len(body)), 1)
+	d := p.deliver(t.Context(), w, b, int64(len(body)), p.order("u1", p.others()), 1)
 	defer d.close()
 	for _, piece := range pieces {
 		if _, err := io.WriteString(w, piece); err != nil {
@@ -137,13 +137,15 @@ func TestPeers_EmptyBody(t *testing.T) {
 func TestPeers_FallBack(t *testing.T) {
 	broken := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.Error(w, "no", 500) })
 	o, p := startOthers(t, map[string]http.Handler{"n2": broken, "n3": nil})
-	for i := range 4 { // whichever is asked first
+	for i := range 4 {
+		p.note("n2", nil)
+		p.note("n3", errors.New("a recent failure")) // so that the broken member is asked first
 		b := NameBlob("photos", photo, fmt.Sprint("u", i))
 		if member, err := send(t, p, b, "body"); err != nil || member != "n3" {
 			t.Errorf("copy on %q, %v", member, err)
 		}
 	}
-	if got := p.order(someBlob, []string{"n2", "n3"}); got[0] != "n3" {
+	if got := p.order("u1", []string{"n2", "n3"}); got[0] != "n3" {
 		t.Errorf("order %v: the one that failed comes last", got)
 	}
 	o.servers["n3"].Close()
@@ -175,7 +177,7 @@ func TestPeers_BrokenOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := p.deliver(t.Context(), w, someBlob, 50, 1)
+	d := p.deliver(t.Context(), w, someBlob, 50, p.others(), 1)
 	if _, err := io.WriteString(w, strings.Repeat("x", 50)); err != nil { // all bytes, never sealed
 		t.Fatal(err)
 	}
@@ -293,7 +295,7 @@ func TestRace_SilentMemberDelaysOneUpload(t *testing.T) {
 		}
 		start := time.Now()
 		for i := range 20 {
-			order := p.order(NameBlob("photos", photo, fmt.Sprint("u", i)), []string{"healthy", "silent"})
+			order := p.order(fmt.Sprint("u", i), []string{"healthy", "silent"})
 			if got, err := raceForOne(t.Context(), p, sealed, order, ask); got != "healthy" {
 				t.Fatalf("upload %d went to %q, %v", i, got, err)
 			}
@@ -311,11 +313,11 @@ func TestPeers_DownMemberIsLast(t *testing.T) {
 	p.note("n3", errors.New("a recent failure"))
 	want := []string{"n3", "n2"}
 	for i := range 20 {
-		b := NameBlob("photos", photo, fmt.Sprint("u", i))
-		if got := p.order(b, others); !slices.Equal(got, want) {
+		uploadID := fmt.Sprint("u", i)
+		if got := p.order(uploadID, others); !slices.Equal(got, want) {
 			t.Errorf("an upload asks %v", got)
 		}
-		if got := p.holders(b, fsm.Object{Nodes: []string{"n2"}}); !slices.Equal(got, want) {
+		if got := p.holders(fsm.Object{Upload: uploadID, Nodes: []string{"n2"}}); !slices.Equal(got, want) {
 			t.Errorf("a read asks %v", got)
 		}
 	}

@@ -145,7 +145,7 @@ func (t *tender) get(ctx context.Context, o fsm.Object) error {
 
 // fetch asks members for a file until one has given the right bytes.
 func (t *tender) fetch(ctx context.Context, o, f fsm.Object, b Blob) error {
-	others := t.store.peers.holders(b, o)
+	others := t.store.peers.holders(o)
 	without := 0
 	errs := []error{}
 	for _, m := range others {

@@ -45,7 +45,7 @@ func (s *Store) Put(ctx context.Context, in PutRequest) (fsm.Object, error) {
 	if refused := s.admit(ctx, o, in.If, in.Uploader); refused != nil {
 		return s.acceptRepeated(ctx, o, in.Body, refused)
 	}
-	done, err := receive(ctx, s, &o, in.Body, s.wantedCopies(), func() (fsm.Object, error) {
+	done, err := receive(ctx, s, &o, in.Body, o.Upload, func() (fsm.Object, error) {
 		if in.Checksum != nil {
 			o.Checksum = in.Checksum()
 		}
@@ -117,11 +117,8 @@ func (s *Store) PutPart(ctx context.Context, u fsm.Upload, number int, in PutReq
 		return none, err
 	}
 	o := fsm.Object{Bucket: u.Bucket, Key: u.Key, Upload: p.Segment.Upload, Size: in.Size}
-	copies := s.wantedCopies()
-	if copies < len(s.seats()) {
-		copies = uploadCopies // which members hold the object is decided when it is complete
-	}
-	return receive(ctx, s, &o, in.Body, copies, func() (fsm.Part, error) {
+	// The completed object has the upload's ID, so all its parts go to the members that will hold it.
+	return receive(ctx, s, &o, in.Body, u.ID, func() (fsm.Part, error) {
 		p.Segment.SHA256, p.Segment.MD5, p.Segment.Nodes = o.SHA256, o.MD5, o.Nodes
 		p.Kind, p.Flaw, p.Pixels, p.Checksum = o.Kind, o.Flaw, o.Pixels, in.Checksum()
 		done, err := node.Apply(ctx, s.node, fsm.PutPart{Bucket: u.Bucket, Key: u.Key, ID: u.ID, Part: p}, node.By(in.By), node.RequestID(in.RequestID))
@@ -136,10 +133,10 @@ func (s *Store) wantedCopies() int {
 	return keptCopies(v.Replicas())
 }
 
-// receive starts the given number of copies of o's bytes, including this node's. When two are
-// durable, it fills in o's sums and nodes and calls record. If that rejects the upload, receive
-// removes the copies.
-func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader, copies int, record func() (A, error)) (none A, err error) {
+// receive starts all copies of o's bytes: on this node, and on the members that placementID selects.
+// When two are durable, it fills in o's sums and nodes and calls record. If that rejects the upload,
+// receive removes the copies.
+func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader, placementID string, record func() (A, error)) (none A, err error) {
 	if s.tender.crowded(o.Size) {
 		return none, s3err.New(s3err.StorageFull, "no other node has free space for a second copy; nothing was stored")
 	}
@@ -151,8 +148,8 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	o.Nodes = []string{s.node.ID()}
 	defer s.disk.hold(b)() // from before the file is there until its record's fate is known
 	var remote *delivery
-	if len(s.others()) > 0 {
-		remote = s.peers.deliver(ctx, w, b, o.Size, copies-1)
+	if members := s.peers.order(placementID, s.others()); len(members) > 0 {
+		remote = s.peers.deliver(ctx, w, b, o.Size, members, s.wantedCopies()-1)
 		defer remote.close()
 	} else {
 		defer w.Close()

@@ -64,7 +64,7 @@ func TestFetch_GoesOnElsewhere(t *testing.T) {
 	o, p := startOthers(t, map[string]http.Handler{"n2": breaks, "n3": nil})
 	sums := write(t, o.disks["n3"], someBlob, body)
 	record := fsm.Object{Bucket: "photos", Key: photo, Upload: "u1", Size: int64(len(body)), SHA256: sums[:], Nodes: []string{"n1", "n2"}}
-	r, err := (&Store{peers: p}).fetch(record, record, 0, record.Size, p.holders(someBlob, record))
+	r, err := (&Store{peers: p}).fetch(record, record, 0, record.Size, p.holders(record))
 	if err != nil {
 		t.Fatal(err)
 	}
