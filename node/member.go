@@ -261,6 +261,7 @@ func (n *Node) followRoster(ctx context.Context) {
 				end()
 				delete(probes, id)
 				n.peers.forget(id)
+				n.port.streamsTo(id).closeAll()
 				n.compared.forget(id)
 			}
 		}

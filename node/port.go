@@ -102,7 +102,8 @@ func (p *port) greet(conn *tls.Conn) {
 		newLink(p.ctx, conn, conn.NetConn()).serve(p.handler, &state)
 		return
 	case protoStream:
-		c = newStreamConn(conn, func(*streamConn) {})
+		id, _ := pki.NodeID(state.PeerCertificates[0]) // verified in the handshake
+		c = p.streamsTo(id).accept(conn)
 	case protoRaft:
 		id, _ := pki.NodeID(state.PeerCertificates[0]) // the handshake has looked
 		to, c = p.raft.conns, &stallConn{Conn: conn, barred: func() bool { return p.roster.barred(id) }}
@@ -436,7 +437,7 @@ func (n *Node) probeOnce(ctx context.Context, member string) {
 	err := n.askInto(ctx, member, pathStatus+n.helloQuery(member), []byte(n.self.Addr), fsm.Decode, &r)
 	n.reach.recordProbe(member, time.Since(sent), err == nil)
 	if err != nil {
-		n.port.streamsTo(member).probeFailed(n.MemberDown(member))
+		n.closeDeadStreams(member)
 	}
 	if rejected, ok := errors.AsType[*conflictError](err); ok {
 		n.cfg.Exit(n.cloneError(rejected.body))

@@ -117,6 +117,13 @@ func (r *reachability) recordCall(member string) {
 	r.contactOf(member).called = time.Now()
 }
 
+// calledWithin reports whether a probe from the member has arrived within the last period.
+func (r *reachability) calledWithin(member string, period time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.contactOf(member).called) <= period
+}
+
 // view returns this node's view of the given members. It is never nil, because a report without a
 // view identifies an older version.
 func (r *reachability) view(seats []Seat) map[string]peerView {

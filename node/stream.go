@@ -35,21 +35,22 @@ var (
 
 // Stream is [Node.Call] for a request or response with a large body. The request has a connection to
 // itself and uses HTTP/1.1, which costs much less CPU per byte than HTTP/2. The connection has no
-// pings. It is closed when the member stops responding to status probes.
+// pings. Both ends close it when the status probes between them stop.
 func (n *Node) Stream(ctx context.Context, member string, req *http.Request) (*http.Response, error) {
 	return call(ctx, n.port.streamsTo(member).client, member, req)
 }
 
-// streamPool holds the stream connections to one member.
+// streamPool holds the stream connections to and from one member.
 type streamPool struct {
 	port   *port
 	member string
 	client *http.Client
 
 	mu       sync.Mutex
-	conns    map[*streamConn]struct{}
-	open     int       // conns, and those being dialed
-	redialAt time.Time // no dial starts before then, because the last one failed
+	conns    map[*streamConn]struct{} // dialed by this node
+	accepted map[*streamConn]struct{} // dialed by the member
+	open     int                      // conns, and those being dialed
+	redialAt time.Time                // no dial starts before then, because the last one failed
 }
 
 func (p *port) streamsTo(member string) *streamPool {
@@ -57,7 +58,7 @@ func (p *port) streamsTo(member string) *streamPool {
 	defer p.mu.Unlock()
 	pool := p.streams[member]
 	if pool == nil {
-		pool = &streamPool{port: p, member: member, conns: map[*streamConn]struct{}{}}
+		pool = &streamPool{port: p, member: member, conns: map[*streamConn]struct{}{}, accepted: map[*streamConn]struct{}{}}
 		pool.client = &http.Client{Transport: &http.Transport{
 			DialTLSContext:      pool.dial,
 			DisableCompression:  true,
@@ -86,15 +87,41 @@ func (s *streamPool) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return stream, nil
 }
 
-// probeFailed closes the connections that may be dead, because each would cost a request its
-// timeout. Those in use are closed only once the member is down.
-func (s *streamPool) probeFailed(isDown bool) {
-	s.client.CloseIdleConnections()
-	if !isDown {
+// accept registers a connection that the member has dialed.
+func (s *streamPool) accept(conn *tls.Conn) *streamConn {
+	stream := newStreamConn(conn, s.release)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.accepted[stream] = struct{}{}
+	return stream
+}
+
+// closeDeadStreams runs after a failed probe. It closes the connections that may be dead, because
+// each would cost a request its timeout. Those in use are closed only once the member is down.
+func (n *Node) closeDeadStreams(member string) {
+	pool := n.port.streamsTo(member)
+	pool.client.CloseIdleConnections()
+	if !n.MemberDown(member) {
 		return
 	}
+	pool.closeEach(pool.conns)
+	// A handler would wait for a frozen member indefinitely. But a member that this node cannot dial
+	// may still reach this node, and then its streams work.
+	if !n.reach.calledWithin(member, n.peers.fresh) {
+		pool.closeEach(pool.accepted)
+	}
+}
+
+// closeAll closes the connections of a removed member, which is no longer probed.
+func (s *streamPool) closeAll() {
+	s.closeEach(s.conns)
+	s.closeEach(s.accepted)
+}
+
+// closeEach closes the connections in s.conns or s.accepted.
+func (s *streamPool) closeEach(set map[*streamConn]struct{}) {
 	s.mu.Lock()
-	conns := slices.Collect(maps.Keys(s.conns))
+	conns := slices.Collect(maps.Keys(set))
 	s.mu.Unlock()
 	for _, conn := range conns {
 		conn.Close()
@@ -115,6 +142,7 @@ func (s *streamPool) reserve() bool {
 func (s *streamPool) release(conn *streamConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	delete(s.accepted, conn)
 	if _, ok := s.conns[conn]; ok {
 		delete(s.conns, conn)
 		s.open--

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -89,4 +90,70 @@ func TestStream_ConnectionsAreBounded(t *testing.T) {
 	if !pool.reserve() || pool.reserve() {
 		t.Error("closing a connection twice does not free exactly one")
 	}
+}
+
+// streamUnfinished starts a request from n1 to n2 whose body does not end. The channel is closed
+// when the handler on n2 has stopped waiting for it.
+func streamUnfinished(t *testing.T, c *cluster) <-chan struct{} {
+	started, ended := make(chan struct{}), make(chan struct{})
+	c.node("n2").Handle("POST /unfinished", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		close(started)
+		io.Copy(io.Discard, r.Body)
+		close(ended)
+	}))
+	body, writer := io.Pipe()
+	context.AfterFunc(t.Context(), func() { writer.Close() })
+	req, _ := http.NewRequest("POST", "/unfinished", body)
+	req.ContentLength = 1
+	go c.node("n1").Stream(t.Context(), "n2", req)
+	<-started
+	return ended
+}
+
+func endsWithin(ended <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-ended:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
+func TestStream_ReceiverWaitsOnlyForASenderThatIsAlive(t *testing.T) {
+	t.Parallel()
+	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
+		// n2 cannot dial n1, but n1 reaches n2.
+		c.net.set(func() { delete(c.net.listeners, "n1") })
+		c.net.sever("n1", "n2")
+		ended := streamUnfinished(t, c)
+		if endsWithin(ended, 15*time.Second) || !c.node("n2").MemberDown("n1") {
+			t.Fatal("the stream of a live sender was closed, or n2 can still probe it")
+		}
+		c.net.isolate("n1", three...)
+		if !endsWithin(ended, 10*time.Second) {
+			t.Error("the receiver still waits for a silent sender")
+		}
+	})
+}
+
+func TestStream_RemovedMemberIsDisconnectedAndRejected(t *testing.T) {
+	t.Parallel()
+	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
+		ended := streamUnfinished(t, c)
+		if _, err := c.node("n2").RemoveMember(t.Context(), "n1", true, false); err != nil {
+			t.Fatal(err)
+		}
+		if !endsWithin(ended, 5*time.Second) {
+			t.Error("the stream of a removed member stays open")
+		}
+		req, _ := http.NewRequest("POST", pathStatus, nil)
+		resp, err := c.node("n1").Stream(t.Context(), "n2", req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusGone {
+			t.Errorf("a removed member gets %s", resp.Status)
+		}
+	})
 }
