@@ -51,7 +51,7 @@ func (q periodQuery) period(today fsm.Day) (first, last fsm.Day, err error) {
 		date, err := time.Parse(time.DateOnly, q.To)
 		last = fsm.Day(date.Unix() / (24 * 60 * 60))
 		errs.Require(err == nil, "to", "must be a date such as 2026-01-31")
-		errs.Require(err != nil || last >= 0 && last <= today, "to", "must be between 1970-01-01 and today in UTC, "+today.String())
+		errs.Require(err != nil || last >= 0 && last <= today, "to", "must be between 1970-01-01 and today in UTC, %s", today)
 	}
 	return last - fsm.Day(days) + 1, last, errs.Err()
 }
