@@ -56,8 +56,9 @@ func ApplyMany[A any](h *Server, n int, command func(i int) fsm.Command[A]) {
 	var all errgroup.Group
 	all.SetLimit(64)
 	for i := range n {
+		next := command(i) // in order, so that a seeded generator gives the same commands
 		all.Go(func() error {
-			_, err := node.Apply(h.T.Context(), h.Node, command(i), node.By("admin ci"))
+			_, err := node.Apply(h.T.Context(), h.Node, next, node.By("admin ci"))
 			return err
 		})
 	}
