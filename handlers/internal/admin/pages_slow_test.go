@@ -192,6 +192,13 @@ func startFilled(t testing.TB, users, jobs int) filledServer {
 		}
 		return p
 	})
+	// A snapshot flushes the state. Until the next flush, a list would also step over the old
+	// positions of the users whose credits have just changed, and their number depends on timing.
+	snapshot, err := h.Node.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	snapshot.Close()
 	return filledServer{h, strings.NewReplacer(
 		"{user}", filledUserID(0), "{job}", filledJobID(jobs-1), "{yesterday}", now.AddDate(0, 0, -1).UTC().Format(time.RFC3339),
 		"{6-months-ago}", now.AddDate(0, -6, 0).UTC().Format(time.RFC3339),
