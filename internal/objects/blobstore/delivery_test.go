@@ -186,7 +186,8 @@ func TestArrivals_CallBackOnceAtTheEndOrTheTimeout(t *testing.T) {
 		for _, frozen := range []bool{false, true} {
 			start, want := time.Now(), deliverWithin
 			end := a.begin(someBlob)
-			if !a.await(someBlob, then) || !a.await(someBlob, then) || a.pending() != 1 {
+			first, repeated := a.await(someBlob, then), a.await(someBlob, then)
+			if !first || !repeated || a.pending() != 1 {
 				t.Fatalf("%d arrivals are awaited", a.pending())
 			}
 			if !frozen {
