@@ -392,6 +392,9 @@ func (n *Node) obey(ctx context.Context, o order) (ordered, error) {
 	if err := n.applied.wait(ctx, index); err != nil {
 		return ordered{}, err
 	}
+	if err := n.awaitFirstProbes(ctx); err != nil {
+		return ordered{}, err
+	}
 	select {
 	case n.orders <- struct{}{}:
 		defer func() { <-n.orders }()
@@ -407,6 +410,21 @@ func (n *Node) obey(ctx context.Context, o order) (ordered, error) {
 		a.Refusal, err = r, nil
 	}
 	return a, err
+}
+
+// awaitFirstProbes returns when every other voter has responded to a probe or counts as down. A node
+// that has just started knows neither, and would report a healthy voter as failed.
+func (n *Node) awaitFirstProbes(ctx context.Context) error {
+	unknown := func(s Seat) bool {
+		_, alive := n.peers.get(s.ID)
+		return s.Voter && s.ID != n.cfg.ID && !alive && !n.MemberDown(s.ID)
+	}
+	for slices.ContainsFunc(n.roster.all(), unknown) {
+		if !wake.After(ctx, retryEvery) {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // hand hands leadership over.

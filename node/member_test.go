@@ -564,3 +564,19 @@ func TestMembers_DeadVotersAreRemovedOnlyWhenAskedAndDownToThree(t *testing.T) {
 		}
 	})
 }
+
+func TestRemoval_ALeaderThatHasJustStartedWaitsForItsProbes(t *testing.T) {
+	t.Parallel()
+	inCluster(t, nil, three, func(t *testing.T, c *cluster) {
+		for _, id := range three {
+			c.crash(id)
+		}
+		c.mustStart("n1", "n2")
+		leader := c.leader()
+		follower := c.others(leader.ID())[0]
+		c.mustStart("n3") // after the leader's probe of n3 has failed
+		if r, err := leader.RemoveMember(t.Context(), follower.ID(), true, true); err != nil || r.Alive != 2 || r.Refused != "" {
+			t.Errorf("%+v, %v", r, err)
+		}
+	})
+}

@@ -146,6 +146,7 @@ func TestStream_RemovedMemberIsDisconnectedAndRejected(t *testing.T) {
 		if !endsWithin(ended, 5*time.Second) {
 			t.Error("the stream of a removed member stays open")
 		}
+		c.eventually("n2 knows that the removal is committed", func() bool { return c.node("n2").roster.barred("n1") })
 		req, _ := http.NewRequest("POST", pathStatus, nil)
 		resp, err := c.node("n1").Stream(t.Context(), "n2", req)
 		if err != nil {
