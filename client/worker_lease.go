@@ -323,6 +323,15 @@ func (l *lease) tell(progress []Progress) {
 	}
 }
 
+// repeatProgress makes progress list every item that it has listed before, changed or not.
+func (l *lease) repeatProgress() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for idx := range l.told {
+		l.told[idx] = Progress{Percent: -1}
+	}
+}
+
 // cancels are those that we know.
 func (l *lease) cancels() []int {
 	l.mu.Lock()
@@ -346,6 +355,9 @@ const (
 	longestEar = 20 * time.Second
 	// pause follows a control that was answered early with nothing new, and spaces what is told of progress.
 	pause = 500 * time.Millisecond
+	// progressRepeat is how often unchanged progress is sent again. Only the leader's memory holds it,
+	// and a worker cannot tell when the leader changes.
+	progressRepeat = 5 * time.Second
 	// gather is how long a parked control waits for more grants before it is asked anew for all.
 	gather = 50 * time.Millisecond
 	// oldServer is how long a cluster that knows no control is not asked for one again: it may be in the middle of an upgrade.
@@ -528,9 +540,15 @@ func (k *keeper) lose(ids []string) (news bool) {
 
 // tell sends progress on, beside the parked control and never more than twice a second.
 func (k *keeper) tell(ctx context.Context) {
+	repeat := time.NewTicker(progressRepeat)
+	defer repeat.Stop()
 	for {
 		select {
 		case <-k.moved:
+		case <-repeat.C:
+			for _, l := range k.held() {
+				l.repeatProgress()
+			}
 		case <-ctx.Done():
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -91,6 +92,36 @@ func TestWorker_ProgressBesideTheControl(t *testing.T) {
 			t.Errorf("%d parked controls in 3 s", b.beats)
 		}
 	})
+}
+
+// A new leader starts without any progress. The worker repeats an unchanged value, but only for the
+// items that it still works on.
+func TestWorker_RepeatsProgressForANewLeader(t *testing.T) {
+	for name, old := range map[string]bool{"control": false, "heartbeats": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBroker(2)
+				b.old = old
+				w := start(t, b, Worker{Slots: 2, Handle: func(ctx context.Context, i *Item) (Result, error) {
+					i.Progress(40)
+					i.Stage("denoising")
+					return Result{}, labor(ctx, time.Duration(1+i.Idx)*time.Minute)
+				}})
+				b.until(t, "item 0 ends", func() bool { return b.finals() == 1 })
+				b.mu.Lock()
+				b.percents = nil // the leader changes
+				b.mu.Unlock()
+				changed := time.Now()
+				b.until(t, "progress or the end", func() bool { return len(b.percents) > 0 || b.finals() == 2 })
+				took := time.Since(changed)
+				w.end(t)
+				want := []Progress{{Idx: 1, Percent: 40, Stage: "denoising"}}
+				if !slices.Equal(b.percents, want) || took > 15*time.Second {
+					t.Errorf("after %v the new leader has %v, want %v", took, b.percents, want)
+				}
+			})
+		})
+	}
 }
 
 // Where there is no control, heartbeats bring the cancel; and the cluster is not asked for one at every turn.

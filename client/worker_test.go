@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -133,19 +134,21 @@ func TestWorker_HoldsTheLease(t *testing.T) {
 }
 
 func holdsTheLease(t *testing.T, old bool) {
+	const duration = 292 * time.Second // no timer of the worker fires at the same instant
 	b := newBroker(1)
 	b.old = old
 	w := start(t, b, Worker{Handle: func(ctx context.Context, i *Item) (Result, error) {
 		i.Progress(40)
-		return Result{}, labor(ctx, 5*time.Minute)
+		return Result{}, labor(ctx, duration)
 	}})
 	b.until(t, "the final", func() bool { return b.finals() == 1 })
 	w.end(t)
 	if b.items[0].attempts != 1 || b.beats < 29 || b.beats > 32 {
-		t.Errorf("%d attempts, %d renewals in 300 s at a TTL of 30 s", b.items[0].attempts, b.beats)
+		t.Errorf("%d attempts, %d renewals in %v at a TTL of 30 s", b.items[0].attempts, b.beats, duration)
 	}
-	if len(b.percents) != 1 || b.percents[0].Percent != 40 {
-		t.Errorf("progress told: %v; want the one change once", b.percents)
+	maxReports := 1 + int(duration/progressRepeat)
+	if len(b.percents) > maxReports || !slices.Equal(slices.Compact(b.percents), []Progress{{Percent: 40}}) {
+		t.Errorf("progress told: %v; want only 40, at most %d times", b.percents, maxReports)
 	}
 }
 

@@ -124,6 +124,7 @@ STARTS = 3           # so many starts that fail in a row end the worker
 STALL_S = 600.0      # without a sign of life a picture is stuck, where the cluster names no budget
 EAR_S = 20.0         # the longest that a control request is parked; a lease's life may shorten it
 PAUSE_S = 0.5        # between two reports of progress, and after a control that had nothing new
+REPEAT_S = 5.0       # how often unchanged progress is sent again: only the leader's memory holds it
 DRAINED_S = 2.0      # how often a drained worker asks whether it may run again
 OLD_S = 300.0        # a cluster without sessions or control is not asked for them again for so long: it may be upgrading
 SPOOL_LIFE_S = 86400.0  # a result older than this has no lease any more
@@ -1421,6 +1422,7 @@ class _Held:
         self.over = False      # nothing of it is in work any more
         self.owed = 0          # results and releases on their way
         self.percent, self.told, self.dropped = {}, {}, set()
+        self.ended = set()     # items that were reported or released
         # If a worker dies, a lease that it never renewed costs no attempt. So a prefetched lease is
         # first renewed when its item starts, or after a third of its TTL.
         self.deferred = False
@@ -1429,7 +1431,9 @@ class _Held:
         return self.owed > 0 or (not self.over and not self.deferred and time.monotonic() < self.until)
 
     def news(self):
-        return [progress for idx, progress in sorted(self.percent.items()) if self.told.get(idx) != progress]
+        """Return the progress to send. An item that has ended here may be running on another worker."""
+        running = sorted(self.percent.keys() - self.ended - self.dropped)
+        return [self.percent[idx] for idx in running if self.told.get(idx) != self.percent[idx]]
 
     def known_cancels(self):
         """Return the entries of a control request's `told`, each of which may name MOST_ITEMS items."""
@@ -1551,10 +1555,18 @@ class _Control:
                 self._on_free(*capacity)
                 if self._free > 0 and self._can_ask() and self._session and record["lease_id"] not in self._unsent:
                     self._asking, poll = True, self._poll_body(self._free, 0)
+            self._end_progress(record["lease_id"], [record["result"]["idx"]])
             self._deliver(name, record, poll)
+
+    def _end_progress(self, lease_id: str, idxs: list[int] | None) -> None:
+        """Stop sending the progress of some items of a lease, or of all. The caller holds the lock."""
+        held = self._held.get(lease_id)
+        if held:
+            held.ended.update(held.items if idxs is None else idxs)
 
     def _on_release(self, lease_id, items, reason, delay):
         with self._changed:
+            self._end_progress(lease_id, items)
             self._owe(lease_id, 1)
         threading.Thread(target=self._release, args=(lease_id, items, reason, delay), daemon=True).start()
 
@@ -1844,8 +1856,13 @@ class _Control:
 
     def _tell(self):
         """Progress goes beside the parked control, no more than twice a second."""
+        repeat_at = time.monotonic() + REPEAT_S
         while not self._gone.is_set():
             with self._changed:
+                if time.monotonic() >= repeat_at:
+                    repeat_at = time.monotonic() + REPEAT_S
+                    for h in self._held.values():
+                        h.told.clear()
                 held = [h for h in self._held.values() if h.renewable() and h.news()]
                 if not held or time.monotonic() < self._no_control:
                     self._changed.wait(1.0)

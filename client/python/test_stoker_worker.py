@@ -463,8 +463,30 @@ class ThreadTest(Case):
                 enough.set()
                 queue.wait_for(lambda q: q.finals() == 1)
                 self.end(worker)
-                self.assertEqual((queue.items[0]["attempts"], queue.progress), (1, [{"idx": 0, "percent": 40}]))
+                self.assertEqual(queue.items[0]["attempts"], 1)
+                self.assertEqual(queue.progress, [{"idx": 0, "percent": 40}] * len(queue.progress))
                 self.assertEqual(any(c.endswith("/heartbeat") for c in queue.calls), old)
+
+    def test_unchanged_progress_is_repeated_for_a_new_leader(self):
+        queue, finish = Queue(2), [threading.Event(), threading.Event()]
+
+        def paint(ctx):
+            ctx.progress(40, "denoising")
+            finish[ctx.idx].wait(2 * LIMIT)
+
+        queue.together = True  # one lease for both items
+        worker = self.start(queue, paint, slots=2)
+        queue.wait_for(lambda q: {progress["idx"] for progress in q.progress} == {0, 1})
+        finish[0].set()
+        queue.wait_for(lambda q: q.finals() == 1)
+        with queue.changed:
+            queue.progress.clear()  # the leader changes
+        # Item 0 must not be repeated. Had it failed, another worker could be reporting it by now.
+        repeated = {"idx": 1, "percent": 40, "stage": "denoising"}
+        queue.wait_for(lambda q: q.progress and all(progress == repeated for progress in q.progress[-2:]))
+        finish[1].set()
+        queue.wait_for(lambda q: q.finals() == 2)
+        self.end(worker)
 
     def test_a_canceled_picture_is_dropped_and_its_neighbour_goes_on(self):
         for old in (False, True):
