@@ -1586,13 +1586,14 @@ class _Control:
                 self._changed.wait_for(lambda: self._draining.is_set() or not any(
                     name in old for unsent in self._unsent.values() for name, _ in unsent), PATIENCE_S)
             while self._may_ask():
+                grant, prefetch_s = None, None
                 try:
                     if self._directive == "drain":
                         self._ask_for_directive()
                     elif self._begin_session():
-                        self._poll()
+                        grant, prefetch_s = self._poll() or (None, None)
                 finally:
-                    self._end_asking(None)
+                    self._end_asking(grant, prefetch_s)
         except Refused as refused:
             self.port.send("refused", refused.status, refused.code, refused.message)
         finally:
@@ -1616,11 +1617,14 @@ class _Control:
             return False
         return sum(map(len, self._unsent.values())) <= self._spec["slots"]
 
-    def _end_asking(self, grant: dict | None) -> None:
-        """Allow the next request for work. grant is the lease that a report returned, if any."""
+    def _end_asking(self, grant: dict | None, prefetch_s: float | None = None) -> None:
+        """Take the lease that a request returned, if any, and allow the next request.
+
+        Both happen under one lock, so the report of even the fastest item can request its successor.
+        """
         with self._changed:
             if grant:
-                self._take(grant)
+                self._take(grant, prefetch_s)
             self._asking = False
             self._changed.notify_all()
 
@@ -1648,7 +1652,10 @@ class _Control:
         return not self._obey(answer.get("directive"))
 
     def _poll(self):
-        """One poll, until it is answered: every attempt carries the same poll_id, so a grant whose answer was lost comes again."""
+        """One poll, until it is answered: every attempt carries the same poll_id, so a grant whose answer was lost comes again.
+
+        Returns the grant and the seconds that a prefetch took, or None if there is no grant.
+        """
         with self._changed:
             turn, prefetch = self._turn, self._free <= 0
             if prefetch and not turn:
@@ -1670,8 +1677,7 @@ class _Control:
             self._draining.wait(random.uniform(0, 2 * PAUSE_S))
             return
         if answer and answer.get("lease_id"):
-            self._take(answer, time.monotonic() - began if prefetch else None)
-            return
+            return answer, time.monotonic() - began if prefetch else None
         changed = self._hear(answer or {})
         if prefetch:
             self._empty_turn = turn
@@ -1691,7 +1697,7 @@ class _Control:
             body["whole_job"] = True
         return body
 
-    def _take(self, message, prefetch_s=None):
+    def _take(self, message, prefetch_s):
         with self._changed:
             self._free = 0 if self._spec["whole"] else self._free - len(message["items"])
             self._granted += 1
