@@ -163,7 +163,10 @@ class PipelineTest(base.Case):
         queue = NextQueue(10)
         worker = self.start_and_prefetch(queue)
         queue.wait_for(lambda q: q.finals() == 1 and q.statuses().count("leased") == 1 + sdk.MAX_PREFETCHED)
-        self.assertEqual([poll["wait_s"] for poll in queue.polls[2:]], [0] * sdk.MAX_PREFETCHED)
+        # Item 1 arrives by a poll or with the report of item 0, whichever is sent first.
+        for_idle_slot = {poll_id for poll_id, grant in queue.grants.items() if grant["items"][0]["idx"] < 2}
+        prefetches = [poll for poll in queue.polls if poll["poll_id"] not in for_idle_slot]
+        self.assertEqual([poll["wait_s"] for poll in prefetches], [0] * sdk.MAX_PREFETCHED)
         self.finish_all(queue, worker)
 
     def test_a_prefetched_lease_is_renewed_late(self):
@@ -174,7 +177,7 @@ class PipelineTest(base.Case):
         self.finish_all(queue, worker)
 
     def test_a_prefetched_lease_is_renewed_before_it_expires(self):
-        queue = NextQueue(3, first=3)
+        queue = NextQueue(3)
         worker = self.start_and_prefetch(queue)
         queue.wait_for(lambda q: q.lease_of(2)["beats"])
         self.finish_all(queue, worker)
@@ -222,6 +225,7 @@ class PipelineTest(base.Case):
         queue = NextQueue(3)
         worker = self.start(queue, die_at_item_1)
         queue.wait_for(lambda q: q.progress and q.statuses() == ["leased"] * 3)
+        self.until(lambda: len(self.downloads) == 2)  # of items 0 and 2, so the supervisor has the last lease
         os.kill(int(queue.progress[0]["stage"]), signal.SIGKILL)
         queue.wait_for(lambda q: ("preempted", [2], None) in q.releases)
         self.finish_all(queue, worker)

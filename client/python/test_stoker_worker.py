@@ -619,15 +619,20 @@ class ThreadTest(Case):
         queue, stuck = Queue(2), threading.Event()
         self.addCleanup(stuck.set)
         worker = self.start(queue, lambda ctx: stuck.wait(LIMIT), slots=2)
-        queue.wait_for(lambda q: q.beats >= 1)
+        queue.wait_for(lambda q: q.beats >= 1 and all(item["status"] == "leased" for item in q.items))
         self.end(worker)
         self.assertEqual(sorted(i for _, items, _ in queue.releases for i in items), [0, 1])
         self.assertEqual({reason for reason, _, _ in queue.releases}, {"drain"})
 
     def test_a_drain_with_grace_lets_work_finish(self):
-        queue, draining = Queue(1), threading.Event()
-        worker = self.start(queue, lambda ctx: draining.wait(LIMIT) and None, grace_s=LIMIT)
-        queue.wait_for(lambda q: q.beats >= 1)
+        queue, began, draining = Queue(1), threading.Event(), threading.Event()
+
+        def paint(ctx):
+            began.set()
+            draining.wait(LIMIT)
+
+        worker = self.start(queue, paint, grace_s=LIMIT)
+        self.until(began.is_set)  # an item that has not begun is released at once
         worker.stop()
         worker.draining.wait(LIMIT)
         draining.set()
