@@ -29,10 +29,12 @@ function useChanges(id, reload) {
   useEffect(() => {
     const feed = new EventSource('/admin/tail' + query({ job: id }));
     let timer;
-    feed.addEventListener('change', () => {
+    const schedule = () => {
       clearTimeout(timer);
       timer = setTimeout(() => latest.current(), 100);
-    });
+    };
+    feed.addEventListener('change', schedule);
+    feed.addEventListener('open', schedule); // the job can change before the feed starts
     return () => {
       feed.close();
       clearTimeout(timer);

@@ -4,7 +4,10 @@ import { locale } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import { get } from '/admin/api.js';
 
-// usePoll asks again and again while the page is shown and visible; more seldom when the answer takes long.
+// One slow response must not leave a page stale for minutes.
+const maxBackoff = 15000;
+
+// usePoll calls load repeatedly while the page is visible, and less often if responses are slow.
 export function usePoll(load, every, on) {
   const [state, set] = useState({ value: null, error: null });
   const [turn, again] = useState(0);
@@ -21,7 +24,8 @@ export function usePoll(load, every, on) {
           if (live) set((was) => ({ value: was.value, error }));
         }
       }
-      if (live && every) timer = setTimeout(ask, Math.max(every, 10 * (Date.now() - began)));
+      const backoff = Math.min(10 * (Date.now() - began), maxBackoff);
+      if (live && every) timer = setTimeout(ask, Math.max(every, backoff));
     };
     ask();
     return () => {

@@ -22,13 +22,14 @@ export function Tail() {
   const [lines, setLines] = useState([]);
   const [f, set] = useFilter();
   const [on, setOn] = useState(true);
-  const [broken, setBroken] = useState(false);
+  const [connection, setConnection] = useState('tail.connecting'); // the key of its text
   const fresh = useRef([]);
   useEffect(() => {
     if (!on) return undefined;
     const s = new EventSource('/admin/tail' + query(f));
-    s.onopen = () => setBroken(false);
-    s.onerror = () => setBroken(true);
+    setConnection('tail.connecting');
+    s.onopen = () => setConnection('connected');
+    s.onerror = () => setConnection('tail.gone');
     s.addEventListener('change', (e) => fresh.current.push(JSON.parse(e.data)));
     const timer = setInterval(() => {
       // drawn in steps: a hot cluster has thousands a second
@@ -76,7 +77,7 @@ export function Tail() {
       ${t('tail')}${' '}${
         on &&
         html`
-          <small role="status">${broken ? t('tail.gone') : t('connected')}</small>
+          <small role="status">${t(connection)}</small>
         `
       }
     </h1>

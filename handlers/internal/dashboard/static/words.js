@@ -171,6 +171,7 @@ const en = {
   'tail.stop': 'Stop',
   'tail.none': 'Waiting for events …',
   'tail.gone': 'Connection lost. Reconnecting …',
+  'tail.connecting': 'connecting …',
   connected: 'connected',
   name: 'Name',
   'webhooks.none':
@@ -395,6 +396,7 @@ const ko = {
   'tail.stop': '중지',
   'tail.none': '이벤트를 기다리는 중 …',
   'tail.gone': '연결이 끊겼습니다. 다시 연결하는 중 …',
+  'tail.connecting': '연결 중 …',
   connected: '연결됨',
   'status.created': '생성됨',
   'status.uploaded': '업로드됨',
