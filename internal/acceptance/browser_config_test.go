@@ -18,7 +18,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -42,14 +41,15 @@ func newConfigPage(t *testing.T) configPage {
 	c := newCluster(t, 1, binary)
 	c.begin(t)
 	p := configPage{newBrowser(t, "http://"+c.Nodes[0].HTTP), c}
-	p.do("open", chromedp.EmulateViewport(1440, 1000), chromedp.Navigate(p.base+"/admin/#/config"))
+	p.resize(1440, 1000)
+	p.do("open", chromedp.Navigate(p.base+"/admin/#/config"))
 	return p
 }
 
 func (p configPage) logIn(token string) {
 	p.t.Helper()
-	field := chromedp.CSS("input[name=token]")
-	p.do("log in", chromedp.WaitVisible(field), chromedp.SendKeys(field, token+"\r"), chromedp.WaitVisible(chromedp.CSS(".config-side")))
+	p.typeInto("input[name=token]", token+"\r")
+	p.awaitVisible(".config-side")
 }
 
 // script runs the body of an async function, in which rendered() waits for the page to update.
@@ -63,12 +63,10 @@ func (p configPage) script(body string) (result []string) {
 	return result
 }
 
-// on waits for an element and runs a statement on it as e.
+// on runs a statement on an element as e. It retries while there is none or the statement throws.
 func (p configPage) on(selector, statement string) {
 	p.t.Helper()
-	find := fmt.Sprintf("document.querySelector(%q)", selector)
-	p.do("find "+selector, chromedp.Poll[chromedp.Void]("!!"+find, chromedp.WithPollingInterval(20*time.Millisecond)))
-	p.script("const e = " + find + "; " + statement + "; await rendered()")
+	p.awaitScript("use "+selector, fmt.Sprintf("((e) => { if (!e) return false; %s; return true; })(document.querySelector(%q))", statement, selector))
 }
 
 func (p configPage) section(id string) {
@@ -314,8 +312,7 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 	p.addEntry("payments.products", "com.example.studio")
 
 	// The search leads to a setting that the server omits.
-	search := chromedp.CSS("main input[type=search]")
-	p.do("search", chromedp.SendKeys(search, "output size\r"))
+	p.typeInto("main input[type=search]", "output size\r")
 	p.on(`[name="limits.max_output"]:focus`, "")
 	p.do("type", chromedp.KeyEvent("64"))
 	p.toggle("cors")
@@ -390,7 +387,7 @@ func TestBrowser_ConfigEditors(t *testing.T) {
 	}
 
 	p.on("header > button[lang=ko]", "e.click()")
-	p.do("a phone", chromedp.EmulateViewport(390, 844))
+	p.resize(390, 844)
 	p.sees("항목당 가격")
 	p.isAccessible("a preset in Korean on a phone")
 	p.picture("config-phone")

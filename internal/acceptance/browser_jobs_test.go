@@ -4,7 +4,6 @@ package acceptance
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"github.com/akfldk1028/stoker/client"
@@ -45,11 +42,10 @@ func TestBrowser_Jobs(t *testing.T) {
 	waiting := u.drawn(t, "interior", 1)
 
 	b := newBrowser(t, "http://"+c.Nodes[0].HTTP)
-	b.do("log in", chromedp.EmulateViewport(1440, 1000), chromedp.Navigate(b.base+"/"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")),
-		chromedp.SendKeys(chromedp.CSS("input[name=token]"), c.operator.AdminToken+"\r"), chromedp.WaitVisible(chromedp.CSS("main h1")))
+	b.resize(1440, 1000)
+	b.logsIn("jobs", c.operator.AdminToken)
 	const counts, rows = ".status-counts strong", ".job-table tbody .what a"
 
-	b.visits("jobs")
 	b.expectsTexts(counts, "5", "0", "1", "0", "0", "2", "2", "0")
 	b.expectsTexts(rows, waiting, inpainted, "j_hours", "j_days", "j_months")
 	b.expectsTexts(".job-table tr:nth-child(n+3) td.numeric", "1 min 30 s", "1 min 30 s", "1 min 30 s")
@@ -57,7 +53,7 @@ func TestBrowser_Jobs(t *testing.T) {
 	b.isAccessible("the jobs")
 	b.picture("jobs-list")
 
-	b.do("failed jobs", chromedp.Click(chromedp.CSS(".status-counts button:has(.failed)")))
+	b.clickOn(".status-counts button:has(.failed)")
 	b.expectsTexts(rows, "j_hours", "j_months")
 	b.sees(hostileJobText)
 	b.setsField("select:has([value='7d'])", "7d")
@@ -86,12 +82,12 @@ func TestBrowser_Jobs(t *testing.T) {
 	b.expectsTexts(".pictures .members > *", "caption", hostileJobText, "scores", "[0.5,1]", "seed", "9007199254740993")
 	b.expectsTexts(".pictures figcaption span", "style 0", "style 1",
 		"Input: image", "Input: mask", "Output: image", "Output: depth", "Input: image", "Input: mask", "Output")
-	b.do("scroll to the images", chromedp.ScrollIntoView(chromedp.CSS(".pictures")))
+	b.resize(1440, 2400) // thumbnails load only near the viewport
 	b.expectsThumbnails(6, 480)
 	b.sees("Too large to preview")
 	b.sees("No preview")
-	b.do("no original is loaded, and no text runs", chromedp.Poll[chromedp.Void](
-		`!window.injected && performance.getEntriesByType('resource').every((r) => !r.name.includes('X-Amz-Signature'))`))
+	b.awaitScript("no original is loaded, and no text runs",
+		`!window.injected && performance.getEntriesByType('resource').every((r) => !r.name.includes('X-Amz-Signature'))`)
 	original, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](`document.querySelector('.pictures figcaption a').href`))
 	if want, _ := os.ReadFile(photographs(t)[0]); err != nil || !bytes.Equal(c.download(t, 0, original), want) {
 		t.Errorf("%s is not the original (%v)", original, err)
@@ -99,11 +95,7 @@ func TestBrowser_Jobs(t *testing.T) {
 	b.isAccessible("a job with named files")
 	b.picture("jobs-inpaint")
 
-	b.do("a phone in the dark", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		dark := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}}
-		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, dark)
-		return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 1800, chromedp.EmulateMobile)))
-	}))
+	b.useDarkPhone(1800)
 	b.isAccessible("a job with named files on a phone")
 	b.picture("jobs-inpaint-phone")
 	b.visits("jobs?range=custom")
@@ -116,7 +108,7 @@ func TestBrowser_Jobs(t *testing.T) {
 func (b *browser) expectsTexts(selector string, want ...string) {
 	b.t.Helper()
 	check := fmt.Sprintf(`[...document.querySelectorAll(%q)].map((e) => e.textContent.trim()).join('|') === %q`, selector, strings.Join(want, "|"))
-	b.do(fmt.Sprintf("see %q in %s", want, selector), chromedp.Poll[chromedp.Void](check, chromedp.WithPollingInterval(50*time.Millisecond)))
+	b.awaitScript(fmt.Sprintf("see %q in %s", want, selector), check)
 }
 
 // expectsThumbnails waits until the page has that many images, none with a side above maxSide.
@@ -124,14 +116,7 @@ func (b *browser) expectsThumbnails(count, maxSide int) {
 	b.t.Helper()
 	check := fmt.Sprintf(`((all) => all.length === %d && all.every((i) => i.naturalWidth > 0 && Math.max(i.naturalWidth, i.naturalHeight) <= %d))
 		([...document.querySelectorAll('main img')])`, count, maxSide)
-	b.do(fmt.Sprint("see ", count, " thumbnails"), chromedp.Poll[chromedp.Void](check, chromedp.WithPollingInterval(50*time.Millisecond)))
-}
-
-// setsField sets a select or a date field, whose pickers are not part of the page.
-func (b *browser) setsField(selector, value string) {
-	b.t.Helper()
-	b.do("set "+selector, chromedp.WaitVisible(chromedp.CSS(selector)), chromedp.Evaluate[chromedp.Void](fmt.Sprintf(
-		`((field) => { field.value = %q; field.dispatchEvent(new Event('change')); })(document.querySelector(%q))`, value, selector)))
+	b.awaitScript(fmt.Sprint("see ", count, " thumbnails"), check)
 }
 
 // importPastJobs imports jobs that were created months, days and hours ago, and took 90 seconds.

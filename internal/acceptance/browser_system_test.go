@@ -17,8 +17,7 @@ func TestBrowser_SystemPages(t *testing.T) {
 	c := newCluster(t, 3, binary)
 	c.begin(t)
 	b := newBrowser(t, "http://"+c.Nodes[(c.leader(t)+1)%3].HTTP)
-	token := chromedp.CSS("input[name=token]")
-	b.do("log in", chromedp.Navigate(b.base+"/"), chromedp.WaitVisible(token), chromedp.SendKeys(token, c.operator.AdminToken+"\r"))
+	b.logsIn("overview", c.operator.AdminToken)
 	b.sees("Commit latency")
 	u := c.user(t)
 	u.drawn(t, "interior", 2)
@@ -28,23 +27,18 @@ func TestBrowser_SystemPages(t *testing.T) {
 	b.checkAuditLabels(c)
 }
 
-func (b *browser) awaitScript(what, condition string) {
-	b.t.Helper()
-	b.do(what, chromedp.Poll[chromedp.Void](condition, chromedp.WithPollingTimeout(patience)))
-}
-
 // isAccessibleOnBothScreens checks the page as it is now on a phone and on a desktop.
 func (b *browser) isAccessibleOnBothScreens(name string) {
 	b.t.Helper()
 	for _, width := range []int64{390, 1440} {
-		b.do("resize", chromedp.EmulateViewport(width, 1000))
+		b.resize(width, 1000)
 		b.isAccessible(name)
 		b.picture(fmt.Sprint(name, "-", width))
 	}
 }
 
 func (b *browser) checkStoragePage(c *cluster) {
-	b.do("follow the problem's link", chromedp.Click(chromedp.CSS(`.problems a[href="#/storage"]`)))
+	b.clickOn(`.problems a[href="#/storage"]`)
 	b.sees("There is no continuous backup.")
 	b.awaitScript("each node has both images",
 		`[...document.querySelectorAll('td[data-label=Files]')].map((cell) => cell.innerText).join() === '2,2,2'`)
@@ -73,17 +67,13 @@ func (b *browser) checkStoragePage(c *cluster) {
 
 func (b *browser) runSQL(statement string) {
 	b.t.Helper()
-	b.do("enter "+statement, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
-		const field = document.querySelector('textarea');
-		field.value = %q;
-		field.dispatchEvent(new Event('input'));
-	}`, statement)))
+	b.setsField("textarea", statement)
 	b.presses("Run", false)
 }
 
 func (b *browser) checkSQLConsole(u *user) {
 	b.visits("sql")
-	b.do("open the schema", chromedp.Click(chromedp.CSS(".schema > summary")))
+	b.clickOn(".schema > summary")
 	b.sees("billing_events")
 	b.presses("Top spenders of the last week", false)
 	b.sees(u.id)

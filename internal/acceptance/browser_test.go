@@ -21,8 +21,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -58,7 +56,8 @@ func newBrowser(t *testing.T, base string) *browser {
 		t.Fatal(err)
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("lang", "en-US"), chromedp.WindowSize(1280, 900))
+		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("lang", "en-US"), chromedp.WindowSize(1280, 900),
+		chromedp.WSURLReadTimeout(patience))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
@@ -93,13 +92,14 @@ func (b *browser) do(what string, actions ...chromedp.Action[chromedp.Void]) {
 // visits opens a page of the dashboard anew.
 func (b *browser) visits(page string) {
 	b.t.Helper()
-	b.do("go to "+page, chromedp.Navigate("about:blank"), chromedp.Navigate(b.base+"/admin/#/"+page), chromedp.WaitVisible(chromedp.CSS("main h1")))
+	b.do("go to "+page, chromedp.Navigate("about:blank"), chromedp.Navigate(b.base+"/admin/#/"+page))
+	b.awaitVisible("main h1")
 }
 
 // sees waits until the page shows a text.
 func (b *browser) sees(text string) {
 	b.t.Helper()
-	b.do("see "+text, chromedp.Poll[chromedp.Void](fmt.Sprintf("document.body.innerText.includes(%q)", text), chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(patience)))
+	b.awaitScript("see "+text, fmt.Sprintf("document.body.innerText.includes(%q)", text))
 }
 
 func button(label string) string { return fmt.Sprintf(`//button[normalize-space()=%q]`, label) }
@@ -107,7 +107,7 @@ func button(label string) string { return fmt.Sprintf(`//button[normalize-space(
 // presses a button of the page, and with confirm the one of its question.
 func (b *browser) presses(label string, confirm bool) {
 	b.t.Helper()
-	b.do("press "+label, chromedp.Click(chromedp.Search("//main"+button(label)+"[not(ancestor::dialog)]"), chromedp.NodeVisible))
+	b.clickOn("//main" + button(label) + "[not(ancestor::dialog)]")
 	if confirm {
 		b.confirms(label)
 	}
@@ -115,27 +115,22 @@ func (b *browser) presses(label string, confirm bool) {
 
 func (b *browser) confirms(label string) {
 	b.t.Helper()
-	b.do("confirm "+label, chromedp.Click(chromedp.Search("//dialog[@open]"+button(label)), chromedp.NodeVisible))
-}
-
-// emptied selects what a field holds, so that typing replaces it.
-func emptied(field string) chromedp.Action[chromedp.Void] {
-	return chromedp.Evaluate[chromedp.Void](fmt.Sprintf("document.querySelector(%q).select()", field))
+	b.clickOn("//dialog[@open]" + button(label))
 }
 
 func (b *browser) types(field, text string) {
 	b.t.Helper()
-	at := fmt.Sprintf("dialog[open] input[name=%s]", field)
-	b.do("type into "+field, chromedp.WaitVisible(chromedp.CSS(at)), emptied(at), chromedp.SendKeys(chromedp.CSS(at), text))
+	b.typeInto(fmt.Sprintf("dialog[open] input[name=%s]", field), text)
 }
 
+// picture saves a screenshot for people to look at. No test depends on it.
 func (b *browser) picture(name string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 20*time.Second)
 	defer cancel()
 	raw, err := chromedp.Run(ctx, chromedp.CaptureScreenshot())
 	if err != nil {
-		b.t.Errorf("screenshot %s: %v", name, err)
+		b.t.Logf("screenshot %s: %v", name, err)
 		return
 	}
 	if err := os.WriteFile(filepath.Join(b.shot, name+".png"), raw, 0o644); err != nil {
@@ -146,11 +141,10 @@ func (b *browser) picture(name string) {
 // isAccessible holds the page against axe's rules, and against a narrow screen.
 func (b *browser) isAccessible(page string) {
 	b.t.Helper()
+	b.do("axe on "+page, chromedp.Evaluate[chromedp.Void](b.axe+";0"))
 	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
-	b.do("axe on "+page, chromedp.Evaluate[chromedp.Void](b.axe+";0"))
-	found, err := chromedp.Run(ctx, chromedp.Evaluate[[]string](
-		`axe.run().then(r => r.violations.map(v => v.id + ': ' + v.help + ': ' + v.nodes.map(n => n.html.slice(0, 160)).join(' | ')))`, chromedp.EvalAwaitPromise))
+	found, err := chromedp.Run(ctx, chromedp.Evaluate[[]string](axeViolations, chromedp.EvalAwaitPromise))
 	if err != nil {
 		b.t.Fatalf("axe on %s: %v", page, err)
 	}
@@ -246,11 +240,12 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	follower := (c.leader(t) + 1) % 3
 	b := newBrowser(t, "http://"+c.Nodes[follower].HTTP)
 
-	b.do("open", chromedp.Navigate(b.base+"/"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")))
+	b.do("open", chromedp.Navigate(b.base+"/"))
+	b.awaitVisible("input[name=token]")
 	b.isAccessible("the log-in")
-	b.do("a wrong token", chromedp.SendKeys(chromedp.CSS("input[name=token]"), "adm_wrong\r"))
+	b.typeInto("input[name=token]", "adm_wrong\r")
 	b.sees("invalid operator token")
-	b.do("the right one", emptied("input[name=token]"), chromedp.SendKeys(chromedp.CSS("input[name=token]"), c.operator.AdminToken+"\r"))
+	b.typeInto("input[name=token]", c.operator.AdminToken+"\r")
 	b.sees("Commit latency")
 	b.sees("No backups are scheduled.")
 	for _, n := range c.Nodes {
@@ -274,7 +269,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	b.sees("running")
 	c.painted(t, g)
 	b.sees("The job has finished")
-	b.do("both pictures", chromedp.Poll[chromedp.Void](`[...document.querySelectorAll('.pictures img')].length === 4 && [...document.querySelectorAll('.pictures img')].every(i => i.complete && i.naturalWidth > 0)`))
+	b.awaitScript("both pictures", `[...document.querySelectorAll('.pictures img')].length === 4 && [...document.querySelectorAll('.pictures img')].every(i => i.complete && i.naturalWidth > 0)`)
 	b.picture("job")
 	b.isAccessible("a job")
 
@@ -297,9 +292,15 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	b.sees("No dead letters")
 
 	// By keyboard to the job that failed, found by what it failed of, and on to why.
-	b.do("?", chromedp.KeyEvent("?"), chromedp.WaitVisible(chromedp.CSS("dialog[open] kbd")), chromedp.KeyEvent(kb.Escape))
-	b.do("g j", chromedp.KeyEvent("g"), chromedp.KeyEvent("j"), chromedp.WaitVisible(chromedp.CSS("main input[type=search]")))
-	b.do("/", chromedp.KeyEvent("/"), chromedp.Poll[chromedp.Void](`document.activeElement.type === 'search'`), emptied("main input[type=search]"), chromedp.KeyEvent("out of mem\r"))
+	b.do("list the shortcuts", chromedp.KeyEvent("?"))
+	b.awaitVisible("dialog[open] kbd")
+	b.do("close the list", chromedp.KeyEvent(kb.Escape))
+	b.awaitScript("the list is closed", `!document.querySelector('dialog[open]')`)
+	b.do("open the jobs", chromedp.KeyEvent("gj"))
+	b.awaitVisible("main input[type=search]")
+	b.do("start a search", chromedp.KeyEvent("/"))
+	b.awaitScript("the search has the focus", `document.activeElement.type === 'search'`)
+	b.typeInto("main input[type=search]", "out of mem\r")
 	b.sees("last error: out of memory")
 
 	// Credits, with their reason.
@@ -345,9 +346,9 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	}
 
 	// A price that is changed in the form, after a look at the difference.
-	b.do("the preset", chromedp.Click(chromedp.CSS(`.config-side a[href$=presets]`)), chromedp.Click(chromedp.CSS(`[data-key="presets.seller"] .config-toggle`)))
-	price := `input[name="presets.seller.price"]`
-	b.do("another price", chromedp.WaitVisible(chromedp.CSS(price)), emptied(price), chromedp.SendKeys(chromedp.CSS(price), "3\r"))
+	b.clickOn(`.config-side a[href$=presets]`)
+	b.clickOn(`[data-key="presets.seller"] .config-toggle`)
+	b.typeInto(`input[name="presets.seller.price"]`, "3\r")
 	b.sees("+ presets.seller.price = 3")
 	b.confirms("Deploy")
 	b.sees("Deployed version 4.")
@@ -361,7 +362,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	again := u.drawn(t, "interior", 1)
 	b.sees(again)
 	b.visits("overview")
-	b.do("charts", chromedp.Poll[chromedp.Void](`[...document.querySelectorAll('.chart [role=img]')].filter(c => /requests [0-9.]+|ready [0-9]/.test(c.getAttribute('aria-label'))).length === 2`))
+	b.awaitScript("charts", `[...document.querySelectorAll('.chart [role=img]')].filter(c => /requests [0-9.]+|ready [0-9]/.test(c.getAttribute('aria-label'))).length === 2`)
 	b.picture("overview")
 
 	all := []string{
@@ -370,17 +371,14 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 	}
 	for _, look := range []struct {
 		name  string
-		how   chromedp.Action[chromedp.Void]
+		apply func()
 		pages []string
 	}{
-		{"in the light", chromedp.EmulateViewport(1440, 1000), all},
-		{"in the dark on a phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-			_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}})
-			return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 844, chromedp.EmulateMobile, chromedp.EmulateScale(2))))
-		}), all},
-		{"in Korean", chromedp.Click(chromedp.Search(`//header` + button("한국어"))), all[:4]},
+		{"in the light", func() { b.resize(1440, 1000) }, all},
+		{"in the dark on a phone", func() { b.useDarkPhone(844) }, all},
+		{"in Korean", func() { b.clickOn("//header" + button("한국어")) }, all[:4]},
 	} {
-		b.do(look.name, look.how)
+		look.apply()
 		for _, page := range look.pages {
 			b.visits(page)
 			b.awaitScript(page+" has loaded", `![...document.querySelectorAll('main :is(p, td):not(dialog *)')].some((e) => /^(Loading|불러오는 중) …$/.test(e.innerText))`)
@@ -388,5 +386,6 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 			b.picture(strings.NewReplacer(" ", "-", "?section=", "-", "/"+job, "-one", "/"+u.id, "-one").Replace(page + " " + look.name))
 		}
 	}
-	b.do("log out", chromedp.Click(chromedp.Search("//header//button[last()]")), chromedp.WaitVisible(chromedp.CSS("input[name=token]")))
+	b.clickOn("//header//button[last()]")
+	b.awaitVisible("input[name=token]")
 }

@@ -17,10 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"github.com/akfldk1028/stoker/client"
@@ -62,15 +59,15 @@ type tryPage struct {
 
 func openTryPage(t *testing.T, base, token, preset string) tryPage {
 	b := newBrowser(t, base)
-	login := chromedp.CSS("input[name=token]")
-	b.do("log in", chromedp.EmulateViewport(1440, 1200), chromedp.Navigate(base+"/admin/#/try?preset="+preset),
-		chromedp.WaitVisible(login), chromedp.SendKeys(login, token+"\r"), chromedp.WaitVisible(chromedp.CSS(".try-submit")))
+	b.resize(1440, 1200)
+	b.logsIn("try?preset="+preset, token)
+	b.awaitVisible(".try-submit")
 	return tryPage{b, t.TempDir()}
 }
 
 func (p tryPage) waitFor(condition string) {
 	p.t.Helper()
-	p.do(condition, chromedp.Poll[chromedp.Void](condition, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(patience)))
+	p.awaitScript(condition, condition)
 }
 
 func (p tryPage) evaluate(expression string) string {
@@ -84,12 +81,7 @@ func (p tryPage) evaluate(expression string) string {
 
 func (p tryPage) fill(field, value string) {
 	p.t.Helper()
-	p.waitFor(fmt.Sprintf(`!!document.getElementById(%q)`, field))
-	p.evaluate(fmt.Sprintf(`(field => {
-		field.value = %q;
-		field.dispatchEvent(new Event(field.tagName === 'SELECT' ? 'change' : 'input'));
-		return '';
-	})(document.getElementById(%q))`, value, field))
+	p.setsField(fmt.Sprintf("[id=%q]", field), value)
 }
 
 func (p tryPage) seesErrorAt(field, reason string) {
@@ -133,13 +125,13 @@ func (p tryPage) jobID() string {
 	return p.evaluate(`new URLSearchParams(location.hash.split('?')[1]).get('job') ?? ''`)
 }
 
-// start presses a button, and returns the ID of the new job once the page shows it.
+// start presses a button, and returns the ID of the new job once the page has submitted it.
 func (p tryPage) start(label string) string {
 	p.t.Helper()
 	previous := p.jobID()
-	p.waitFor(`!document.querySelector('.try-submit button').disabled`)
 	p.presses(label, false)
 	p.waitFor(fmt.Sprintf(`![undefined, %q].includes(document.querySelector('.try-head .id')?.textContent)`, previous))
+	p.waitFor(`!document.querySelector('.try-submit button').disabled`) // until then, Cancel only aborts the upload
 	return p.jobID()
 }
 
@@ -190,6 +182,7 @@ func TestBrowser_TryItOnOneNode(t *testing.T) {
 	p.picture("try-done")
 
 	// The reload has discarded the chosen file, so the next job reuses the uploaded one.
+	p.awaitVisible(fmt.Sprintf(`.try form a[href$=%q]`, first))
 	second := p.start("Run again")
 	p.seesStatus("done")
 	if job, err := c.any.Operator().Job(t.Context(), second); err != nil || job.FromJob != first {
@@ -257,7 +250,7 @@ func TestBrowser_TryItBehindAProxy(t *testing.T) {
 	p.seesErrorAt("inputs.mask", "notes.txt: ")
 	p.seesStatus("canceled")
 
-	p.do("remove the file", chromedp.Click(chromedp.CSS(`[aria-label="Remove notes.txt"]`)))
+	p.clickOn(`[aria-label="Remove notes.txt"]`)
 	p.choosePhotos("mask", "hall-mask.jpg")
 	p.choosePhotos("style", "style.jpg")
 	p.fill("params.scale", "4")
@@ -283,11 +276,7 @@ func TestBrowser_TryItBehindAProxy(t *testing.T) {
 	p.isAccessible("a finished test job")
 	p.picture("try-result")
 
-	p.do("a dark phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		dark := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
-		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: dark})
-		return err
-	}), chromedp.EmulateViewport(390, 2400))
+	p.useDarkPhone(2400)
 	p.isAccessible("a finished test job on a phone")
 	p.picture("try-phone")
 

@@ -4,13 +4,10 @@ package acceptance
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 )
 
@@ -22,8 +19,7 @@ func TestBrowser_Usage(t *testing.T) {
 	c.begin(t)
 	token := strings.TrimSpace(c.told(t, "", "access", "create", "--name", "viewer", "--scope", "read"))
 	b := newBrowser(t, "http://"+c.Nodes[0].HTTP)
-	b.do("log in", chromedp.Navigate(b.base+"/admin/#/usage"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")),
-		chromedp.SendKeys(chromedp.CSS("input[name=token]"), token+"\r"))
+	b.logsIn("usage", token)
 	b.sees("No payments in this period.")
 	b.sees("No jobs in this period.")
 
@@ -44,13 +40,19 @@ func TestBrowser_Usage(t *testing.T) {
 	b.seesFigure("Net revenue", "€15.00")
 	b.sees("50% from €10.00")
 	b.sees(markup)
-	b.do("no image", chromedp.Poll[chromedp.Void](`!document.querySelector('main img') && document.querySelectorAll('.chart canvas').length === 6`))
+	b.awaitScript("no image", `!document.querySelector('main img') && document.querySelectorAll('.chart canvas').length === 6`)
 	b.isAccessible("usage")
 	b.picture("usage")
 
+	var lastDay string
 	for i, by := range []string{"day", "product", "preset"} {
 		got := b.downloadsUsage(i)
-		if want := c.told(t, "", "usage", "--days", "7", "--csv", "--by", by); strings.TrimSpace(got) != strings.TrimSpace(want) {
+		if by == "day" {
+			// The CLI reports the same days as the page, even if midnight has passed since it loaded.
+			rows := strings.Split(strings.TrimSpace(got), "\n")
+			lastDay, _, _ = strings.Cut(rows[len(rows)-1], ",")
+		}
+		if want := c.told(t, "", "usage", "--days", "7", "--to", lastDay, "--csv", "--by", by); strings.TrimSpace(got) != strings.TrimSpace(want) {
 			t.Errorf("the CSV by %s is\n%s\nbut stoker usage prints\n%s", by, got, want)
 		}
 		if by == "product" && !strings.Contains(got, `"'=HYPERLINK(""x""),1",JPY,false,1,1500,0,0,1500`) {
@@ -58,17 +60,13 @@ func TestBrowser_Usage(t *testing.T) {
 		}
 	}
 
-	b.do("a dark phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		dark := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
-		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: dark})
-		return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 844, chromedp.EmulateMobile)))
-	}))
+	b.useDarkPhone(844)
 	b.visits("usage?days=365&currency=JPY")
 	b.seesFigure("Net revenue", "¥1,500")
 	b.isAccessible("usage on a phone")
 	b.picture("usage-phone")
 
-	b.do("switch to Korean", chromedp.Click(chromedp.Search("//header"+button("한국어"))))
+	b.clickOn("//header" + button("한국어"))
 	b.seesFigure("순매출", "JP¥1,500")
 	b.isAccessible("usage in Korean")
 }
@@ -76,9 +74,9 @@ func TestBrowser_Usage(t *testing.T) {
 // seesFigure waits until a card has a value.
 func (b *browser) seesFigure(name, value string) {
 	b.t.Helper()
-	b.do("see "+name+" "+value, chromedp.Poll[chromedp.Void](fmt.Sprintf(
+	b.awaitScript("see "+name+" "+value, fmt.Sprintf(
 		`[...document.querySelectorAll('.card')].some(c => c.querySelector('dt').innerText === %q && c.querySelector('strong').innerText === %q)`,
-		name, value)))
+		name, value))
 }
 
 // downloadsUsage presses the nth download button, and returns the file with Unix line endings.

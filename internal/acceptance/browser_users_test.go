@@ -3,16 +3,10 @@
 package acceptance
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/chromedp"
 
 	"github.com/akfldk1028/stoker/client"
 )
@@ -85,18 +79,7 @@ func (b *browser) seesFirstColumn(rows int, ids ...string) {
 		const ids = [...(table?.querySelectorAll('tbody td:first-child .id') ?? [])].map((id) => id.textContent);
 		return ids.length === %d && ids.slice(0, %d).join() === %q;
 	})()`, rows, len(ids), strings.Join(ids, ","))
-	b.do(fmt.Sprint("see ", rows, " rows, starting with ", ids),
-		chromedp.Poll[chromedp.Void](script, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(patience)))
-}
-
-// fillsFilter sets a field of the page's filters.
-func (b *browser) fillsFilter(selector, value string) {
-	b.t.Helper()
-	b.do("set "+selector, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`(() => {
-		const field = document.querySelector('main .filters ' + %q);
-		field.value = %q;
-		for (const type of ['input', 'change']) field.dispatchEvent(new Event(type));
-	})()`, selector, value)))
+	b.awaitScript(fmt.Sprint("see ", rows, " rows, starting with ", ids), script)
 }
 
 func TestBrowser_UsersAndPayments(t *testing.T) {
@@ -104,9 +87,9 @@ func TestBrowser_UsersAndPayments(t *testing.T) {
 	c.begin(t)
 	fillShop(t, c)
 	b := newBrowser(t, "http://"+c.Nodes[0].HTTP)
-	token, search := chromedp.CSS("input[name=token]"), "input[name=search]"
-	b.do("log in", chromedp.EmulateViewport(1440, 900), chromedp.Navigate(b.base+"/"), chromedp.WaitVisible(token),
-		chromedp.SendKeys(token, c.operator.AdminToken+"\r"), chromedp.WaitVisible(chromedp.CSS("header nav")))
+	const search = "input[name=search]"
+	b.resize(1440, 900)
+	b.logsIn("users", c.operator.AdminToken)
 	check := func(name string) {
 		t.Helper()
 		b.isAccessible(name)
@@ -114,7 +97,6 @@ func TestBrowser_UsersAndPayments(t *testing.T) {
 	}
 
 	// Find the newest user, the one with the most credits, and one by email address.
-	b.visits("users")
 	b.seesFirstColumn(50, shopUser(59), shopUser(58))
 	b.sees(hostileProduct + "@example.org")
 	b.sees("7,563") // 0 + 1 + … + 59, 4,993 more for user 7, and 800 that were bought
@@ -125,17 +107,17 @@ func TestBrowser_UsersAndPayments(t *testing.T) {
 	b.seesFirstColumn(50, shopUser(7), shopUser(12))
 	b.presses("Credits", false)
 	b.seesFirstColumn(50, shopUser(0), shopUser(1))
-	b.fillsFilter(search, "son12@")
+	b.setsField(search, "son12@")
 	b.sees("No user ID or email address starts with this text.")
-	b.do("match anywhere", chromedp.Click(chromedp.CSS("input[name=anywhere]")))
+	b.clickOn("input[name=anywhere]")
 	b.seesFirstColumn(1, shopUser(12))
-	b.do("match the start", chromedp.Click(chromedp.CSS("input[name=anywhere]")))
-	b.fillsFilter(search, "Person12@")
+	b.clickOn("input[name=anywhere]")
+	b.setsField(search, "Person12@")
 	b.seesFirstColumn(1, shopUser(12))
 	b.isAccessible("users")
 
 	// See what that user pays for.
-	b.do("open the user", chromedp.SendKeys(chromedp.CSS(search), "\r"))
+	b.typeInto(search, "\r")
 	for _, text := range []string{"Subscriptions", "pro_monthly", "RevenueCat (APP_STORE)", "Renews", "19.99", "tx_3"} {
 		b.sees(text)
 	}
@@ -149,20 +131,16 @@ func TestBrowser_UsersAndPayments(t *testing.T) {
 	check("payments-wide")
 	b.presses("Amount", false)
 	b.seesFirstColumn(5, "tx_2", "tx_1", "tx_0")
-	b.fillsFilter(search, "person12@")
+	b.setsField(search, "person12@")
 	b.seesFirstColumn(2, "tx_1", "tx_3")
-	b.fillsFilter("input[name=to]", "2020-01-01")
+	b.setsField("input[name=to]", "2020-01-01")
 	b.sees("No matching payments.")
 	b.visits("payments?status=open")
 	b.seesFirstColumn(1, "tx_4")
 	b.presses("Dismiss", true)
 	b.sees("No matching payments.")
 
-	b.do("a dark phone", chromedp.Func(func(ctx context.Context, at *chromedp.Target) error {
-		dark := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
-		_, err := cdp.Call(ctx, at, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: dark})
-		return errors.Join(err, chromedp.Do(ctx, chromedp.EmulateViewport(390, 1400, chromedp.EmulateMobile)))
-	}))
+	b.useDarkPhone(1400)
 	for _, page := range []struct{ name, path, text string }{
 		{"users-phone", "users?search=person5", shopUser(59)},
 		{"user-phone", "users/" + shopUser(12), "tx_3"},

@@ -57,7 +57,7 @@ func TestBrowser_App(t *testing.T) {
 	b := newBrowser(t, site.URL)
 	b.do("choose photos", chromedp.Navigate(site.URL+"/example/"), chromedp.SetUploadFiles(chromedp.CSS("input[type=file]"), photographs(t)))
 	b.sees("3 of 3 photos are done.")
-	b.do("the results", chromedp.Poll[chromedp.Void](`[...document.querySelectorAll('#results img')].filter(i => i.complete && i.naturalWidth > 0).length === 3`))
+	b.awaitScript("the results", `[...document.querySelectorAll('#results img')].filter(i => i.complete && i.naturalWidth > 0).length === 3`)
 	b.isAccessible("the example page")
 	b.picture("app")
 }

@@ -5,8 +5,6 @@ package acceptance
 import (
 	"fmt"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/akfldk1028/stoker/client"
 )
 
@@ -32,6 +30,6 @@ func (b *browser) booksPayment(c *cluster, u *user) {
 	b.sees("4,711")
 	b.visits("users/" + u.id)
 	b.sees(fmt.Sprint("Merged into this user: ", alias.id))
-	b.do("to the payment", chromedp.Click(chromedp.CSS(`main a[href^="#/payments"]`)))
+	b.clickOn(`main a[href^="#/payments"]`)
 	b.sees("pack")
 }

@@ -23,15 +23,15 @@ type supporter struct {
 func (h *supporter) click(words string) {
 	h.t.Helper()
 	h.clicks++
-	h.do("click "+words, chromedp.Click(chromedp.Search(fmt.Sprintf(
-		`//*[self::a or self::button][normalize-space()=%q][ancestor::dialog[@open] or not(//dialog[@open]) and not(ancestor::dialog)]`, words)), chromedp.NodeVisible))
+	h.clickOn(fmt.Sprintf(
+		`//*[self::a or self::button][normalize-space()=%q][ancestor::dialog[@open] or not(//dialog[@open]) and not(ancestor::dialog)]`, words))
 }
 
 // choose takes a value of the open dialog's list, which is two clicks.
 func (h *supporter) choose(value string) {
 	h.t.Helper()
 	h.clicks += 2
-	h.do("choose "+value, chromedp.Poll[chromedp.Void](fmt.Sprintf("[...document.querySelectorAll('dialog[open] option')].some((o) => o.value === %q && (o.selected = true))", value)))
+	h.setsField("dialog[open] select", value)
 }
 
 // keys types, each letter for a key.
@@ -45,7 +45,8 @@ func (h *supporter) press(keys string) {
 func (h *supporter) seek(text string) {
 	h.t.Helper()
 	h.press("/")
-	h.do("the search field", chromedp.Poll[chromedp.Void](`document.activeElement.type === 'search'`), emptied("main input[type=search]")) // the driver's key comes in two parts
+	h.awaitScript("the search has the focus", `document.activeElement.type === 'search'`)
+	h.typeInto("main input[type=search]", "") // the driver also sends the slash as text
 	h.press(text + kb.Enter)
 }
 
@@ -55,7 +56,7 @@ func TestBrowser_SupportTasks(t *testing.T) {
 	c.begin(t)
 	follower := (c.leader(t) + 1) % 3
 	h := &supporter{browser: newBrowser(t, "http://"+c.Nodes[follower].HTTP)}
-	h.do("log in", chromedp.Navigate(h.base+"/"), chromedp.WaitVisible(chromedp.CSS("input[name=token]")), chromedp.SendKeys(chromedp.CSS("input[name=token]"), c.operator.AdminToken+"\r"))
+	h.logsIn("overview", c.operator.AdminToken)
 	h.sees("Commit latency")
 
 	u := c.user(t)
