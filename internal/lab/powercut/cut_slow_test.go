@@ -328,10 +328,11 @@ type run struct {
 	trace  []call
 	disk   *replay // after the whole trace
 
-	cuts  int
-	fates map[string]int // images, by what became of pages
-	blobs *shelf
-	took  time.Duration
+	cuts   int
+	copies int            // power cuts that the receiver of copies survived
+	fates  map[string]int // images, by what became of pages
+	blobs  *shelf
+	took   time.Duration
 
 	mu sync.Mutex // of what follows
 	finding
@@ -371,7 +372,10 @@ func (r *run) all(ctx context.Context) error {
 	if err := r.understand(check); err != nil {
 		return err
 	}
-	return r.cut(ctx, disk)
+	if err := r.cut(ctx, disk); err != nil {
+		return err
+	}
+	return r.cutCopies(ctx)
 }
 
 // drive founds a node, traces it on its trip, and kills it. It gives the folder as it was before, twice.
@@ -385,30 +389,10 @@ func (r *run) drive(ctx context.Context) (check, disk *node, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	r.config = filepath.Dir(made.Config(theNode))
-	if err := unlimited(made.Config(theNode)); err != nil {
+	if check, disk, err = r.prepare(made.Config(theNode), made.Operator); err != nil {
 		return nil, nil, err
 	}
-	if check, err = load(r.config); err != nil {
-		return nil, nil, err
-	}
-	if disk, err = load(r.config); err != nil {
-		return nil, nil, err
-	}
-	where, err := client.LoadOperator(made.Operator)
-	if err != nil {
-		return nil, nil, err
-	}
-	where.Patience = 30 * time.Second
-	traced, err := newVisitor(where, loopback)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := os.MkdirAll(filepath.Dir(r.prefix()), 0o700); err != nil {
-		return nil, nil, err
-	}
-	r.trip = &trip{visitor: traced, where: where, base: where.Endpoints[0], dice: rand.New(rand.NewPCG(r.Seed, 2)), out: r.out}
-	defer traced.leave()
+	defer r.trip.leave()
 	// The node stops in order and starts again in the middle, and is killed at the end.
 	for _, leg := range []struct {
 		begin func(context.Context) error
@@ -431,6 +415,32 @@ func (r *run) drive(ctx context.Context) (check, disk *node, err error) {
 		}
 	}
 	return check, disk, nil
+}
+
+// prepare sets up the trace of the node with this configuration file, and a trip to the cluster's
+// first node. It returns the traced node's directory, twice.
+func (r *run) prepare(config, operator string) (check, disk *node, err error) {
+	r.config = filepath.Dir(config)
+	if err := unlimited(config); err != nil {
+		return nil, nil, err
+	}
+	if check, err = load(r.config); err != nil {
+		return nil, nil, err
+	}
+	if disk, err = load(r.config); err != nil {
+		return nil, nil, err
+	}
+	where, err := client.LoadOperator(operator)
+	if err != nil {
+		return nil, nil, err
+	}
+	where.Endpoints, where.Patience = where.Endpoints[:1], 30*time.Second
+	first, err := newVisitor(where, loopback)
+	if err != nil {
+		return nil, nil, err
+	}
+	r.trip = &trip{visitor: first, where: where, base: where.Endpoints[0], dice: rand.New(rand.NewPCG(r.Seed, 2)), out: r.out}
+	return check, disk, os.MkdirAll(filepath.Dir(r.prefix()), 0o700)
 }
 
 // quietPort is a place for the node at ports that the kernel gives nobody by itself: it is started hundreds of times, and between two

@@ -161,9 +161,12 @@ type fate struct {
 // everything is what a process sees.
 var everything = fate{name: "everything", pages: func(*rand.Rand) func(int64) bool { return func(int64) bool { return true } }}
 
+// nothing leaves only what was synced.
+var nothing = fate{name: "nothing", pages: func(*rand.Rand) func(int64) bool { return func(int64) bool { return false } }}
+
 var fates = []fate{
 	everything,
-	{name: "nothing", pages: func(*rand.Rand) func(int64) bool { return func(int64) bool { return false } }},
+	nothing,
 	{name: "a random half of the pages", pages: func(d *rand.Rand) func(int64) bool { return func(int64) bool { return d.IntN(2) == 0 } }},
 	{name: "nearly all pages", pages: func(d *rand.Rand) func(int64) bool { return func(int64) bool { return d.IntN(8) > 0 } }},
 	{name: "hardly any page", pages: func(d *rand.Rand) func(int64) bool { return func(int64) bool { return d.IntN(8) == 0 } }},

@@ -6,6 +6,9 @@
 // such folder. It must start, and its state must be that after the last answer that was received before the cut, or after the
 // request that was on its way, bit by bit, in every table a user or a worker can see.
 //
+// A second, short run covers the node that receives copies over a stream. It traces one node of two while the other accepts
+// uploads. At the moment of each acknowledgment, the synced data of the traced node must contain every upload so far.
+//
 // # Invariants
 //
 //   - A write may reach the disk from the moment it begins; it must be there once a sync that began after its end has returned. Not

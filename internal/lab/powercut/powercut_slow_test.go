@@ -25,7 +25,7 @@ func TestProof_powercut(t *testing.T) {
 		err = r.report().Publish(out, r.Out, "powercut-report.md")
 	}
 	if len(r.wrong) > 0 {
-		err = errors.Join(err, fmt.Errorf("%d of %d disk images failed. To reproduce: %s", len(r.wrong), r.cuts, commandLine(r.Powercut)))
+		err = errors.Join(err, fmt.Errorf("%d disk images failed. To reproduce: %s", len(r.wrong), commandLine(r.Powercut)))
 	}
 	if err := report.Tidy(out, "powercut", dir, r.Keep, err); err != nil {
 		t.Error(err)

@@ -35,6 +35,7 @@ func (r *run) report() *report.Report {
 	out.Row("the in-flight request was not applied", r.absent)
 	out.Row("requests retried with their key after the restart, and applied once", r.resent)
 	out.Row("images read and compared", r.pictures)
+	out.Row("uploads whose copy on a second node survived a power loss at the acknowledgment", r.copies)
 	if backs := r.backs(); len(backs) > 0 {
 		out.Row("restart time, median and maximum", fmt.Sprintf("%s, %s", middle(backs).Round(time.Millisecond), slices.Max(backs).Round(time.Millisecond)))
 	}

@@ -93,6 +93,9 @@ func (*Powercut) Help() string {
 results and rules). For each selected sync, it builds a disk image with the synced data and a random subset of the
 unsynced pages, some of them torn. It then starts a node on that image and compares its state with the responses.
 
+It also traces a node that receives the copies of uploads from another node, and checks that each copy is durable
+when the upload is acknowledged.
+
 Requires strace. Exits with status 1 and keeps the directories if a node did not start, lost an acknowledged
 write, or has data that was never written.
 

@@ -267,6 +267,19 @@ var nodeMutants = []mutant{
 		File: "internal/objects/blobstore/draft.go", Old: "w.disk.fsyncDir(dir)", New: "error(nil)",
 		By: cuts,
 	},
+	// Only a draft that arrives over a stream has no SHA-256.
+	{
+		Name: "copy-not-synced", Breaks: "the second copy of an acknowledged image is empty after a power loss",
+		File: "internal/objects/blobstore/draft.go", Old: "w.file.Sync()",
+		New: "func() error { if w.sha256 == nil { return nil }; return w.file.Sync() }()",
+		By:  cutCopies,
+	},
+	{
+		Name: "copy-name-not-durable", Breaks: "the second copy of an acknowledged image is missing after a power loss",
+		File: "internal/objects/blobstore/draft.go", Old: "w.disk.fsyncDir(dir)",
+		New: "func() error { if w.sha256 == nil { return nil }; return w.disk.fsyncDir(dir) }()",
+		By:  cutCopies,
+	},
 }
 
 // otherMutants are mistakes in the rooms above and below.

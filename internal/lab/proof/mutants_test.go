@@ -242,6 +242,9 @@ var cuts = check{"internal/lab/powercut", "^TestProof_powercut$", []string{"-pro
 // cutSegments is one of a node whose log is in segments.
 var cutSegments = check{cuts.Package, cuts.Run, []string{"-proof.options", `{"Points":120,"Overlay":"{overlay}","LogStore":"wal"}`}}
 
+// cutCopies has almost only the power cuts of the node that receives copies.
+var cutCopies = check{cuts.Package, cuts.Run, []string{"-proof.options", `{"Requests":1,"Points":1,"Overlay":"{overlay}"}`}}
+
 // worlds is the machine simulation, as `proof machine --commands 40000` plays it.
 var worlds = check{"fsm", "^TestProof_machine$", []string{"-machine.commands", "40000"}}
 
