@@ -177,8 +177,7 @@ func (o *Operator) PaymentTotals(ctx context.Context) (PaymentTotals, error) {
 func (o *Operator) FindPayments(ctx context.Context, q PaymentQuery) (PaymentPage, error) {
 	return get[PaymentPage](ctx, o, "/admin/payments",
 		"user", q.User, "provider", q.Provider, "status", q.Status, "open", valueIf(q.Open, true), "search", q.Search,
-		"since", valueIf(!q.Since.IsZero(), q.Since.UTC().Format(time.RFC3339Nano)),
-		"until", valueIf(!q.Until.IsZero(), q.Until.UTC().Format(time.RFC3339Nano)),
+		"since", optionalTime(q.Since), "until", optionalTime(q.Until),
 		"sort", q.Sort, "order", q.Order, "cursor", q.Cursor, "limit", valueIf(q.Limit > 0, q.Limit))
 }
 

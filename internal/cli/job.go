@@ -62,8 +62,8 @@ type jobPeriod struct {
 	Until string `metavar:"TIME" help:"Include only jobs created before this time, in the same formats as --since."`
 }
 
-// parse returns the zero time for a flag that is not set.
-func (p jobPeriod) parse(now time.Time) (since, until time.Time, err error) {
+// parsePeriod parses --since and --until. It returns the zero time for a flag that is not set.
+func parsePeriod(sinceFlag, untilFlag string, now time.Time) (since, until time.Time, err error) {
 	parseFlag := func(flag, text string) (time.Time, error) {
 		if text == "" {
 			return time.Time{}, nil
@@ -77,8 +77,8 @@ func (p jobPeriod) parse(now time.Time) (since, until time.Time, err error) {
 		}
 		return at, nil
 	}
-	since, sinceErr := parseFlag("--since", p.Since)
-	until, untilErr := parseFlag("--until", p.Until)
+	since, sinceErr := parseFlag("--since", sinceFlag)
+	until, untilErr := parseFlag("--until", untilFlag)
 	return since, until, errors.Join(sinceErr, untilErr)
 }
 
@@ -103,7 +103,7 @@ func (c *jobList) Run(s *session) error {
 	if c.Limit < 1 {
 		return errors.New("--limit must be at least 1")
 	}
-	since, until, err := c.parse(s.now())
+	since, until, err := parsePeriod(c.Since, c.Until, s.now())
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *jobList) Run(s *session) error {
 
 // Run prints the number of jobs in each status.
 func (c *jobCount) Run(s *session) error {
-	since, until, err := c.parse(s.now())
+	since, until, err := parsePeriod(c.Since, c.Until, s.now())
 	if err != nil {
 		return err
 	}

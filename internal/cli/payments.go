@@ -39,8 +39,8 @@ type paymentsList struct {
 	Provider string `help:"Filter by provider: stripe or revenuecat."`
 	Status   string `help:"Filter by status: open, credited, refunded, disputed or dismissed."`
 	Search   string `metavar:"TEXT" help:"Filter by the start of the payment ID, subscription ID, user ID or email address."`
-	Since    string `metavar:"TIME" help:"List payments from this time on, such as 7d or 2026-01-02T15:04:05Z."`
-	Until    string `metavar:"TIME" help:"List payments before this time."`
+	Since    string `metavar:"TIME" help:"List payments from this time on: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
+	Until    string `metavar:"TIME" help:"List payments before this time, in the same formats as --since."`
 	Sort     string `metavar:"COLUMN" help:"Sort by created_at (the default) or amount."`
 	Order    string `help:"Sort order: asc or desc (the default)."`
 }
@@ -71,20 +71,13 @@ type paymentsDismiss struct {
 
 // Run lists.
 func (c *paymentsList) Run(s *session) error {
+	since, until, err := parsePeriod(c.Since, c.Until, s.now())
+	if err != nil {
+		return err
+	}
 	q := client.PaymentQuery{
 		User: c.User, Open: c.Open, Provider: c.Provider, Status: c.Status, Search: c.Search,
-		Sort: c.Sort, Order: c.Order, Cursor: c.Cursor, Limit: c.Limit,
-	}
-	var err error
-	if c.Since != "" {
-		if q.Since, err = sinceOf(c.Since, s.now()); err != nil {
-			return err
-		}
-	}
-	if c.Until != "" {
-		if q.Until, err = sinceOf(c.Until, s.now()); err != nil {
-			return fmt.Errorf("--until %q: must be a duration such as 24h or 7d, or a time such as 2026-01-02T15:04:05Z", c.Until)
-		}
+		Since: since, Until: until, Sort: c.Sort, Order: c.Order, Cursor: c.Cursor, Limit: c.Limit,
 	}
 	page, err := s.FindPayments(s.soon(), q)
 	for err == nil && len(page.Payments) == 0 && len(page.Unread) == 0 && page.Next != "" { // the scan limit ended the page
