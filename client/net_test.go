@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -147,6 +148,21 @@ func script(steps ...trouble) func(string, *http.Request) trouble {
 		step := steps[0]
 		steps = steps[1:]
 		return step
+	}
+}
+
+// randomTrouble fails about three requests in ten, each in a random way.
+func randomTrouble(seed uint64) func(string, *http.Request) trouble {
+	var mu sync.Mutex
+	random := rand.New(rand.NewPCG(seed, 7))
+	return func(_ string, r *http.Request) trouble {
+		mu.Lock()
+		defer mu.Unlock()
+		kind := trouble(random.IntN(20))
+		if (r == nil) != (kind == refused) || kind > refused {
+			return well
+		}
+		return kind
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -297,18 +296,8 @@ func TestPipeline_FailedUploadFailsTheItem(t *testing.T) {
 func TestPipeline_EveryItemOnce(t *testing.T) {
 	for seed := range uint64(4) {
 		synctest.Test(t, func(t *testing.T) {
-			var mu sync.Mutex
-			random := rand.New(rand.NewPCG(seed, 7))
 			b := newSlowStore(t, 12)
-			w := b.run(Worker{Pipeline: true}, func(_ string, r *http.Request) trouble {
-				mu.Lock()
-				defer mu.Unlock()
-				kind := trouble(random.IntN(20))
-				if (r == nil) != (kind == refused) || kind > refused {
-					return well
-				}
-				return kind
-			}, takes(200*time.Millisecond))
+			w := b.run(Worker{Pipeline: true}, randomTrouble(seed), takes(200*time.Millisecond))
 			b.until(t, "12 finals", func() bool { return b.finals() == 12 })
 			w.end(t)
 			for idx, item := range b.items {

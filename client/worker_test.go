@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -80,20 +78,10 @@ func TestWorker_EveryItemOnce(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var mu sync.Mutex
-				random := rand.New(rand.NewPCG(seed, 7))
 				b := newBroker(12)
 				w := startWith(t, b, Worker{Slots: 3, Handle: func(ctx context.Context, i *Item) (Result, error) {
 					return Result{}, labor(ctx, 7*time.Second)
-				}}, func(_ string, r *http.Request) trouble {
-					mu.Lock()
-					defer mu.Unlock()
-					kind := trouble(random.IntN(20))
-					if (r == nil) != (kind == refused) || kind > refused {
-						return well
-					}
-					return kind
-				})
+				}}, randomTrouble(seed))
 				b.until(t, "12 finals", func() bool { return b.finals() == 12 })
 				w.end(t)
 				for i, it := range b.items {
