@@ -57,26 +57,43 @@ func (l *lane) flush() {
 	l.rest = l.rest[:0]
 }
 
-// copyWithETag is copyWhole, and returns the body's MD5: S3's ETag of what is uploaded in one piece.
-func copyWithETag(w io.Writer, body io.Reader, size int64) ([]byte, error) {
-	if size >= laneLeast {
+func (l *lane) finish() []byte {
+	defer func() { idleLanes() <- l }()
+	l.flush()
+	return l.hash.Sum(nil)
+}
+
+// md5Hasher computes one MD5. Call finish exactly once: it returns the sum and frees the lane.
+type md5Hasher interface {
+	io.Writer
+	finish() []byte
+}
+
+// newMD5Hasher uses a vector lane if one is wanted and idle.
+func newMD5Hasher(wantLane bool) md5Hasher {
+	if wantLane {
 		select {
 		case l := <-idleLanes():
-			defer func() { idleLanes() <- l }()
 			if l.rest == nil {
 				l.hash, l.rest = NonFIPSHash{md5Server().NewHash()}, make([]byte, 0, laneBlock)
 			}
 			l.hash.Reset()
-			l.rest = l.rest[:0]
-			err := copyWhole(io.MultiWriter(l, w), body, size)
-			l.flush()
-			return l.hash.Sum(nil), err
+			return l
 		default:
 		}
 	}
-	sum := NonFIPSHash{md5.New()}
-	err := copyWhole(io.MultiWriter(sum, w), body, size)
-	return sum.Sum(nil), err
+	return scalarMD5{NonFIPSHash{md5.New()}}
+}
+
+type scalarMD5 struct{ NonFIPSHash }
+
+func (h scalarMD5) finish() []byte { return h.Sum(nil) }
+
+// copyWithETag is copyWhole, and returns the body's MD5: S3's ETag of what is uploaded in one piece.
+func copyWithETag(w io.Writer, body io.Reader, size int64) ([]byte, error) {
+	h := newMD5Hasher(size >= laneLeast)
+	err := copyWhole(io.MultiWriter(h, w), body, size)
+	return h.finish(), err
 }
 
 // NonFIPSHash is a hash that S3's clients compare, and that nobody here trusts: it is made also where GODEBUG has fips140=only.

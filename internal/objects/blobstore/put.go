@@ -154,8 +154,9 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	} else {
 		defer w.Close()
 	}
-	etag, err := copyWithETag(w, body, o.Size)
-	if err != nil {
+	etag := s.etags.begin(o.Size)
+	defer etag.close()
+	if err := etag.copy(w, body); err != nil {
 		return none, err
 	}
 	// The bytes come back from the page cache, so that an upload under way holds no more memory for this.
@@ -169,7 +170,11 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		s.withdraw(b, remote)
 		return none, err
 	}
-	o.SHA256, o.MD5 = w.sum, etag
+	o.SHA256 = w.sum
+	if o.MD5, err = etag.wait(); err != nil {
+		s.withdraw(b, remote)
+		return none, fmt.Errorf("objects: compute the ETag: %w", err)
+	}
 	answer, err := record()
 	if errors.Is(err, node.ErrUnavailable) || errors.Is(err, node.ErrStorageFull) || errors.As(err, new(*fsm.Refusal)) {
 		s.withdraw(b, remote)

@@ -46,6 +46,7 @@ type Store struct {
 	tender  *tender
 	metrics *metrics
 	growth  growthHistory
+	etags   etagBatcher
 
 	fallback atomic.Pointer[Fallback]
 }
