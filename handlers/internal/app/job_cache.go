@@ -25,7 +25,8 @@ const (
 type jobCache struct {
 	mu    sync.Mutex
 	jobs  map[jobCacheKey]*cachedJob
-	bytes int // of all that was put into jobs
+	bytes int       // of all that was put into jobs
+	since time.Time // when jobs was last emptied
 }
 
 type jobCacheKey struct{ job, base, accessKey, uploader string }
@@ -76,8 +77,9 @@ func (c *jobCache) put(key jobCacheKey, j cachedJob) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes += size; c.jobs == nil || c.bytes > jobCacheBytes {
-		c.jobs, c.bytes = map[jobCacheKey]*cachedJob{}, size
+	// Without the age limit, expired entries would fill the cache even when few jobs are polled.
+	if c.bytes += size; c.jobs == nil || c.bytes > jobCacheBytes || j.at.Sub(c.since) > jobCacheLife {
+		c.jobs, c.bytes, c.since = map[jobCacheKey]*cachedJob{}, size, j.at
 	}
 	c.jobs[key] = &j
 }
