@@ -22,6 +22,9 @@
 // the recorded SHA-256, and TLS authenticates the bytes in between. Without a stream, for example to
 // a member of an older version, the copy uses HTTP/2 and the receiver verifies the SHA-256.
 //
+// The ETag is an MD5, which costs more CPU time than any other step for a large image. A busy node
+// computes those of several uploads together while they wait for their copies ([etagBatcher]).
+//
 // # Files
 //
 // From feature level 12, a new blob goes into one of 256 directories. Before, it goes into one of
@@ -155,6 +158,10 @@
 //     behind without bound when uploads are faster.
 //   - write the remote copies with O_DIRECT: it halves the CPU time of a write, but most downloads of
 //     a new image would then read from the disk, whose bandwidth is usually scarcer.
+//   - sync directories in groups: omitting the sync entirely saves only 7 % of the CPU time of a job
+//     with 300 kB photos, and concurrent uploads rarely share a directory.
+//   - check an upload's permission without asking the leader: it saves under 5 %, and a rejection
+//     would more often come only after the body.
 //   - append small blobs to shared segment files: repair, scrubbing, backup and collection all rely
 //     on one immutable file per blob.
 //   - count references: a counter that is wrong once is wrong for ever, and what it
