@@ -17,6 +17,7 @@ func TestPythonPipeline_LeaderFailover(t *testing.T) {
 	u, job := f.job(t, "ok", "ok", "ok", "gate:failover", "ok", "ok", "ok")
 	leader := c.leader(t)
 	a := f.hand(t, "a", "--pipeline")
+	f.up(t, a)
 	a.says(t, "began gate")
 	c.Nodes[leader].Kill()
 	f.open(t, "failover")
@@ -35,7 +36,11 @@ func TestPythonPipeline_OutOfMemory(t *testing.T) {
 	t.Parallel()
 	f := farm(t)
 	u, job := f.job(t, "ok", "ok", "ok", "huge", "ok", "ok")
-	f.up(t, f.hand(t, "a", "--pipeline")) // so that starting Python does not count toward the job's timeout
+	// Each step has its own timeout. The first and the last start Python, which is slow on a busy host.
+	a := f.hand(t, "a", "--pipeline")
+	f.up(t, a)
+	a.says(t, "item 3 oom")
+	a.says(t, "item 3 done")
 	want := slices.Repeat([]string{"made by a, attempt 1 of 1"}, 6)
 	want[3] = "made by a, attempt 2 of 1"
 	says(t, f.made(t, u, job), want...)
