@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -39,12 +40,12 @@ var problemWords = map[string]client.Problem{
 	"certificate":         {Level: warning, Page: "overview", Text: "The certificate of {node} expires in {for} and has not been renewed.", Remedy: "Run `stoker cert status` to find the cause. See docs/runbooks.md#a-certificate-expires."},
 	"objects":             {Level: critical, Page: "overview", Text: "The object store is unavailable: {what}.", Remedy: "Restore access to the object store. Until then, jobs cannot be confirmed and results cannot be accepted."},
 	"blobs_unwritable":    {Level: critical, Page: "overview", Text: "The blob directory of {node} is not writable: {what}.", Remedy: "Check the disk, the mount and the permissions of blobs/ in the data directory. The node forwards uploads where possible and recovers automatically. See docs/runbooks.md#the-blob-directory-is-not-writable."},
-	"nobody_works":        {Level: critical, Page: "workers", Text: "{items} items have been waiting for {for}, and no worker is processing any. {last}", Remedy: "Start a worker, and check the logs of the workers that stopped. See docs/runbooks.md#the-queue-is-stalled."},
-	"preset_unserved":     {Level: critical, Page: "workers", Text: "{items} items of preset {preset} have been waiting for {for}, and no worker serves that preset. {last}", Remedy: "Start a worker for the preset. See docs/runbooks.md#the-queue-is-stalled."},
+	"nobody_works":        {Level: critical, Page: "workers", Text: "{items} {items:item has|items have} been waiting for {for}, and no worker is processing any. {last}", Remedy: "Start a worker, and check the logs of the workers that stopped. See docs/runbooks.md#the-queue-is-stalled."},
+	"preset_unserved":     {Level: critical, Page: "workers", Text: "{items} {items:item|items} of preset {preset} {items:has|have} been waiting for {for}, and no worker serves that preset. {last}", Remedy: "Start a worker for the preset. See docs/runbooks.md#the-queue-is-stalled."},
 	"queue_slow":          {Level: warning, Page: "queue", Text: "Items of preset {preset} have been waiting for {for}.", Remedy: "Add workers to shorten the wait. Run `stoker job why` to see why a job is waiting."},
 	"failing":             {Level: critical, Page: "queue", Text: "{failed} of the last {all} attempts failed.", Remedy: "Run `stoker worker list` to see whether one worker is the cause, and check the dead letters for the errors. Pause the preset while you fix it. See docs/runbooks.md#many-attempts-fail."},
-	"paused":              {Level: notice, Page: "queue", Text: "Preset {preset} is paused, and {items} items are waiting.", Remedy: "Run `stoker queue resume` when you are ready."},
-	"dead_letters":        {Level: notice, Page: "queue", Text: "{items} dead letters: items that exhausted their attempts.", Remedy: "Retry them with `stoker queue kick`. Otherwise they are deleted after 14 days."},
+	"paused":              {Level: notice, Page: "queue", Text: "Preset {preset} is paused, and {items} {items:item is|items are} waiting.", Remedy: "Run `stoker queue resume` when you are ready."},
+	"dead_letters":        {Level: notice, Page: "queue", Text: "{items} {items:dead letter: an item that exhausted its|dead letters: items that exhausted their} attempts.", Remedy: "Retry them with `stoker queue kick`. Otherwise they are deleted after 14 days."},
 	"payments_uncredited": {Level: warning, Page: "payments", Text: "Payments that were received but not credited: {payments}.", Remedy: "Run `stoker payments --open` to see why, then `stoker payments mend` or `stoker payments dismiss`. See docs/runbooks.md#a-payment-is-not-credited."},
 	"webhook":             {Level: warning, Page: "webhooks", Text: "Deliveries to webhook {name} are failing: {what}.", Remedy: "Fix the receiver. Its events are retained for seven days. See docs/runbooks.md#webhook-deliveries-fail."},
 	"push_failing":        {Level: warning, Page: "webhooks", Text: "Push notifications are failing: {what}", Remedy: "Run `stoker webhook test push.fcm` to check the service account. See docs/runbooks.md#push-notifications-fail."},
@@ -57,10 +58,24 @@ var problemWords = map[string]client.Problem{
 	"backup_not_shared":   {Level: warning, Page: "overview", Text: "The leader's backup directory is not visible on {nodes}.", Remedy: "Mount the same network directory on every node, or use a bucket. Otherwise the backup is lost with the leader."},
 	"backup_unscheduled":  {Level: warning, Page: "overview", Text: "{node} has no backup schedule, so no backups are created while it is the leader.", Remedy: "Copy the `backup_*` keys to its stoker.toml and restart it, or add a `[backup]` table to stoker.app.toml."},
 	"restore_stalled":     {Level: warning, Page: "overview", Text: "The restored cluster cannot fetch its images from the backup repository: {what}.", Remedy: "Make the repository reachable from every node. Fetching resumes automatically. See docs/runbooks.md#the-backup-stops."},
-	"restoring_images":    {Level: notice, Page: "overview", Text: "{images} images are still being fetched from the backup repository.", Remedy: "Keep the repository until this notice disappears. Clients can already download all images."},
+	"restoring_images":    {Level: notice, Page: "overview", Text: "{images} {images:image is|images are} still being fetched from the backup repository.", Remedy: "Keep the repository until this notice disappears. Clients can already download all images."},
 	"versions":            {Level: notice, Page: "overview", Text: "The nodes run different versions: {what}.", Remedy: "Upgrade the remaining nodes. See docs/operate/upgrades.md."},
 	"upgrade_unfinished":  {Level: notice, Page: "overview", Text: "All nodes support a newer feature level than the cluster uses.", Remedy: "Run `stoker upgrade finalize` to enable it. After that, you cannot downgrade."},
 	"short_device_hashes": {Level: notice, Page: "users", Text: "Users with a device_hash of fewer than {length} characters, which is easy to guess: {users}.", Remedy: "Make the app send at least 16 random bytes, then set `accounts.min_device_hash_length` in stoker.app.toml. Existing users can still sign in."},
+}
+
+// pluralForms matches {name:singular|plural} in a problem's text.
+var pluralForms = regexp.MustCompile(`\{(\w+):([^|}]*)\|([^}]*)\}`)
+
+// choosePlurals selects the singular of each pluralForms match whose value is 1.
+func choosePlurals(text string, values map[string]string) string {
+	return pluralForms.ReplaceAllStringFunc(text, func(match string) string {
+		parts := pluralForms.FindStringSubmatch(match)
+		if values[parts[1]] == "1" {
+			return parts[2]
+		}
+		return parts[3]
+	})
 }
 
 // problem fills in the words.
@@ -76,7 +91,7 @@ func problem(code string, values ...string) client.Problem {
 		fill = append(fill, "{"+values[i]+"}", values[i+1])
 	}
 	words := strings.NewReplacer(fill...)
-	p.Text, p.Remedy = strings.TrimSpace(words.Replace(p.Text)), words.Replace(p.Remedy)
+	p.Text, p.Remedy = strings.TrimSpace(words.Replace(choosePlurals(p.Text, p.Values))), words.Replace(p.Remedy)
 	return p
 }
 

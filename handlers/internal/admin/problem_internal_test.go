@@ -61,6 +61,8 @@ func TestProblems(t *testing.T) {
 			waits(waitingPreset{preset: "interior", items: 12, oldest: 40 * time.Second, served: true})(f)
 		}, "nobody_works critical", "12 items have been waiting for 40 s"},
 		{"a preset that no worker takes", waits(waitingPreset{preset: "seller", items: 3, oldest: 2 * time.Minute}), "preset_unserved critical", "3 items of preset seller"},
+		{"one item that no worker takes", waits(waitingPreset{preset: "seller", items: 1, oldest: 2 * time.Minute}), "preset_unserved critical", "1 item of preset seller has been"},
+		{"one dead letter", func(f *facts) { f.status.Queue.Dead = 1 }, "dead_letters notice", "1 dead letter: an item that exhausted its attempts."},
 		{"a pause", waits(waitingPreset{preset: "seller", items: 3, oldest: time.Hour, paused: true}), "paused notice", "seller is paused"},
 		{"more work than workers", waits(waitingPreset{preset: "seller", items: 3, oldest: time.Hour, served: true}), "queue_slow warning", "60 min"},
 		{"a storm of failures", func(f *facts) { f.recent = []history.Sample{{At: now.Add(-time.Minute).Unix(), Tries: 30, Done: 20}} }, "failing critical", "30 of the last 50"},
