@@ -144,7 +144,7 @@ func (r *Rows) explain(err error) error {
 func (r *Rows) ended() error {
 	err := r.session.ctx.Err()
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fault(TooMuch, "the query exceeded its timeout of %s; filter by an ID, add a LIMIT, or raise --timeout (at most %s)", r.timeout, MaxTimeout)
+		return fault(TooMuch, "the query exceeded its timeout of %s; filter by an ID, add a LIMIT, or raise the timeout (at most %s)", r.timeout, MaxTimeout)
 	}
 	return err
 }
