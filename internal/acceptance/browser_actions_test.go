@@ -48,8 +48,8 @@ func (b *browser) awaitVisible(selector string) {
 	b.awaitScript("see "+selector, fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
 }
 
-// clickOn clicks the first visible match of a CSS selector, or of an XPath that starts with a
-// slash. It waits until the element is enabled and nothing covers it.
+// clickOn clicks the first visible match of a CSS selector, or of an XPath that contains two
+// slashes. It waits until the element is enabled and nothing covers it.
 func (b *browser) clickOn(selector string) {
 	b.t.Helper()
 	b.awaitScript("click "+selector, fmt.Sprintf(`((selector) => {
@@ -57,7 +57,7 @@ func (b *browser) clickOn(selector string) {
 			const found = document.evaluate(selector, document, null, XPathResult.ORDERED_NODE_SNAPSHOT_TYPE);
 			return Array.from({ length: found.snapshotLength }, (_, i) => found.snapshotItem(i));
 		};
-		const matches = selector.startsWith('/') ? byXPath() : [...document.querySelectorAll(selector)];
+		const matches = selector.includes('//') ? byXPath() : [...document.querySelectorAll(selector)];
 		const target = matches.find((e) => e.checkVisibility());
 		if (!target || target.disabled) return false;
 		target.scrollIntoView({ block: 'center', inline: 'center' });
@@ -98,6 +98,23 @@ func (b *browser) logsIn(page, token string) {
 	b.do("open "+page, chromedp.Navigate(b.base+"/admin/#/"+page))
 	b.typeInto("input[name=token]", token+"\r")
 	b.awaitVisible("header nav")
+}
+
+// downloads clicks a button, and returns the text of the file that the page saves.
+func (b *browser) downloads(selector string) string {
+	b.t.Helper()
+	b.do("capture the download", chromedp.Evaluate[chromedp.Void](`{
+		window.saved = undefined;
+		URL.createObjectURL = (file) => { file.text().then((text) => (window.saved = text)); return ''; };
+		HTMLAnchorElement.prototype.click = function () { if (!this.download) HTMLElement.prototype.click.call(this); };
+	}`))
+	b.clickOn(selector)
+	b.awaitScript("the file is saved", "window.saved")
+	text, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("window.saved"))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return text
 }
 
 func (b *browser) resize(width, height int64) {

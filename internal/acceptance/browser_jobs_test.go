@@ -74,6 +74,10 @@ func TestBrowser_Jobs(t *testing.T) {
 	b.expectsTexts(".timeline .phase", "Upload", "Wait for the app")
 	b.sees("so far")
 	b.sees("No file yet")
+	b.sees("1 item of preset interior, 1 credit")
+	b.do("capture the clipboard", chromedp.Evaluate[chromedp.Void](`navigator.clipboard.writeText = async (text) => { window.copied = text; }; 0`))
+	b.presses("Copy ID", false)
+	b.awaitScript("the ID is copied", fmt.Sprintf("window.copied === %q", waiting))
 	b.picture("jobs-waiting")
 
 	b.visits("jobs/" + inpainted)
@@ -91,6 +95,10 @@ func TestBrowser_Jobs(t *testing.T) {
 	original, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](`document.querySelector('.pictures figcaption a').href`))
 	if want, _ := os.ReadFile(photographs(t)[0]); err != nil || !bytes.Equal(c.download(t, 0, original), want) {
 		t.Errorf("%s is not the original (%v)", original, err)
+	}
+	saved := b.downloads(button("Download JSON"))
+	if !strings.Contains(saved, "9007199254740993") || !strings.Contains(saved, `"job.created"`) || strings.Contains(saved, "X-Amz-Signature") {
+		t.Errorf("the file must have exact results, the history and no presigned URLs:\n%s", saved)
 	}
 	b.isAccessible("a job with named files")
 	b.picture("jobs-inpaint")

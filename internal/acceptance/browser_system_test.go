@@ -73,6 +73,7 @@ func (b *browser) runSQL(statement string) {
 
 func (b *browser) checkSQLConsole(u *user) {
 	b.visits("sql")
+	b.setsField("select[name=timeout]", "60") // the largest result can take long on a busy host
 	b.clickOn(".schema > summary")
 	b.sees("billing_events")
 	b.presses("Top spenders of the last week", false)
@@ -98,13 +99,14 @@ func (b *browser) checkSQLConsole(u *user) {
 	b.runSQL(`SELECT '<img src=x onerror=alert(1)>' AS "<b>", '=1+1' AS f, 'é,"' AS q, -9007199254740993 AS n, NULL AS z`)
 	b.sees("<img src=x onerror=alert(1)>")
 	b.sees("-9007199254740993")
-	b.do("capture the download", chromedp.Evaluate[chromedp.Void](`{
-		URL.createObjectURL = (file) => { file.text().then((text) => (window.saved = text)); return ''; };
-		HTMLAnchorElement.prototype.click = () => {};
-	}`))
-	b.presses("Download CSV", false)
+	got := b.downloads(button("Download CSV"))
 	csv := strings.Join([]string{`<b>,f,q,n,z`, `<img src=x onerror=alert(1)>,'=1+1,"é,""",-9007199254740993,`, ``}, "\r\n")
-	b.awaitScript("the CSV has text, not formulas", fmt.Sprintf("window.saved === %q", csv))
+	if got != csv {
+		b.t.Errorf("the CSV is %q, want %q", got, csv)
+	}
+
+	b.clickOn(`.recent[title="DELETE FROM users"]`)
+	b.awaitScript("a recent statement returns to the editor", `document.querySelector('textarea').value === 'DELETE FROM users'`)
 }
 
 func (b *browser) checkAuditLabels(c *cluster) {

@@ -265,6 +265,7 @@ func TestBrowser_AnOperatorsDay(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.sees("queued")
+	b.sees("recolor " + wall.Concepts["Wall"].Value)
 	g := c.lease(t, 0, 2, job)
 	b.sees("running")
 	c.painted(t, g)

@@ -3,12 +3,9 @@
 package acceptance
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 )
 
 // TestBrowser_Usage reads the revenue of two periods and currencies, and downloads each table.
@@ -30,7 +27,8 @@ func TestBrowser_Usage(t *testing.T) {
 	} {
 		c.reportPurchase(t, u, purchase)
 	}
-	c.finished(t, 0, c.lease(t, 0, 2, u.queued(t, 0, 2)), "w1")
+	job := u.queued(t, 0, 2)
+	c.finished(t, 0, c.lease(t, 0, 2, job), "w1")
 
 	b.visits("usage")
 	b.seesFigure("Net revenue", "€25.00")
@@ -46,7 +44,8 @@ func TestBrowser_Usage(t *testing.T) {
 
 	var lastDay string
 	for i, by := range []string{"day", "product", "preset"} {
-		got := b.downloadsUsage(i)
+		got := b.downloads(fmt.Sprintf("(//main%s)[%d]", button("Download CSV"), i+1))
+		got = strings.ReplaceAll(got, "\r\n", "\n")
 		if by == "day" {
 			// The CLI reports the same days as the page, even if midnight has passed since it loaded.
 			rows := strings.Split(strings.TrimSpace(got), "\n")
@@ -59,6 +58,14 @@ func TestBrowser_Usage(t *testing.T) {
 			t.Errorf("the formula is not escaped:\n%s", got)
 		}
 	}
+
+	b.sees("GPU seconds") // hours would need an axis with four decimals
+	b.clickOn(`[aria-label="Previous period"]`)
+	b.seesFigure("Net revenue", "€10.00")
+	b.clickOn(`[aria-label="Next period"]`)
+	b.seesFigure("Net revenue", "€15.00")
+	b.clickOn(`main a[href*="preset=interior"]`)
+	b.expectsTexts(".job-table .what a", job)
 
 	b.useDarkPhone(844)
 	b.visits("usage?days=365&currency=JPY")
@@ -77,20 +84,4 @@ func (b *browser) seesFigure(name, value string) {
 	b.awaitScript("see "+name+" "+value, fmt.Sprintf(
 		`[...document.querySelectorAll('.card')].some(c => c.querySelector('dt').innerText === %q && c.querySelector('strong').innerText === %q)`,
 		name, value))
-}
-
-// downloadsUsage presses the nth download button, and returns the file with Unix line endings.
-func (b *browser) downloadsUsage(n int) string {
-	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
-	defer cancel()
-	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](fmt.Sprintf(`new Promise((resolve) => {
-		URL.createObjectURL = (blob) => { resolve(blob.text()); return 'blob:test'; };
-		HTMLAnchorElement.prototype.click = () => {};
-		document.querySelectorAll('.usage-heading > button')[%d].click();
-	})`, n), chromedp.EvalAwaitPromise))
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return strings.ReplaceAll(text, "\r\n", "\n")
 }

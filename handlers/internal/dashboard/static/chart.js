@@ -70,6 +70,22 @@ const dailyLayout = () => ({
   yAxis: { values: (_, ticks) => ticks.map(compact) },
 });
 
+// axisWidth leaves room for the longest label, at up to 8 pixels for each character.
+const axisWidth = (_, labels) =>
+  Math.max(46, ...(labels ?? []).map((label) => 8 * String(label ?? '').length + 8));
+
+// useDarkMode reports the color scheme, which a canvas cannot take from CSS.
+function useDarkMode() {
+  const [media] = useState(() => matchMedia('(prefers-color-scheme: dark)'));
+  const [dark, setDark] = useState(media.matches);
+  useEffect(() => {
+    const update = () => setDark(media.matches);
+    media.addEventListener('change', update);
+    return () => media.removeEventListener('change', update);
+  }, []);
+  return dark;
+}
+
 function plotOptions({ layout, names, tones, bars }) {
   const style = getComputedStyle(document.documentElement);
   const color = (name) => style.getPropertyValue('--' + name).trim();
@@ -93,7 +109,7 @@ function plotOptions({ layout, names, tones, bars }) {
     scales: layout.scales,
     axes: [
       { ...axis, size: 28, values: (_, ticks) => ticks.map(layout.label), ...layout.xAxis },
-      { ...axis, size: 46, ...layout.yAxis },
+      { ...axis, size: axisWidth, ...layout.yAxis },
     ],
     series: [
       {},
@@ -128,6 +144,7 @@ export function Chart(props) {
   const box = useRef(null);
   const plot = useRef(null);
   const [under, setUnder] = useState(null);
+  const dark = useDarkMode();
   const layout = daily ? dailyLayout() : recentLayout(span);
   useEffect(() => {
     const options = {
@@ -145,7 +162,7 @@ export function Chart(props) {
       fit.disconnect();
       plot.current.destroy();
     };
-  }, [names.join(), span, bars]);
+  }, [names.join(), span, bars, dark]);
   useEffect(() => {
     plot.current?.setData(data);
   }, [data]);

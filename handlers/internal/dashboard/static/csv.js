@@ -1,4 +1,5 @@
 // Saves tables as CSV files (RFC 4180) that are safe to open in a spreadsheet.
+import { saveFile } from '/admin/download.js';
 
 // A spreadsheet runs a cell that starts with one of these characters as a formula.
 const formulaStart = /^[=+\-@\t\r]/;
@@ -16,9 +17,5 @@ function field(text) {
  */
 export function saveCSV(name, rows) {
   const lines = rows.map((row) => row.map(field).join(',') + '\r\n');
-  const anchor = document.createElement('a');
-  anchor.href = URL.createObjectURL(new Blob(['\ufeff', ...lines], { type: 'text/csv' }));
-  anchor.download = name;
-  anchor.click();
-  setTimeout(() => URL.revokeObjectURL(anchor.href), 60000);
+  saveFile(name, new Blob(['\ufeff', ...lines], { type: 'text/csv' }));
 }

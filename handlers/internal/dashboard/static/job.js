@@ -1,6 +1,8 @@
 // The page of one job.
 import { html, useEffect, useRef } from '/admin/lib/preact-htm.js';
 import { change, get, getExact } from '/admin/api.js';
+import { IDHeading } from '/admin/copy.js';
+import { saveFile } from '/admin/download.js';
 import { duration } from '/admin/format.js';
 import { Items } from '/admin/job-items.js';
 import { Members, Progress, hasEnded, jobSeconds } from '/admin/job-parts.js';
@@ -74,11 +76,7 @@ export function Job({ id, may }) {
   const { job, lines, urls, why } = value;
   return html`
     <div class="job-heading">
-      <h1>
-        <span class="id">${id}</span>
-        ${' '}
-        <${Badge} of=${job.status} />
-      </h1>
+      <${IDHeading} id=${id}><${Badge} of=${job.status} /><//>
       <${Actions} job=${job} urls=${urls} path=${path} may=${may} reload=${again} />
     </div>
     <${Failure} error=${error} />
@@ -122,18 +120,40 @@ export function Job({ id, may }) {
         }
       </section>
     </div>
-    ${
-      job.params &&
-      html`
-        <h2>${t('job.params')}</h2>
-        <div class="job-params"><${Members} of=${job.params} /></div>
-      `
-    }
+    <${Request} job=${job} />
     <h2>${t('pictures')}</h2>
     <${Items} key=${id} job=${job} urls=${urls} />
-    <h2>${t('history')}</h2>
+    <div class="section-heading">
+      <h2>${t('history')}</h2>
+      <button onClick=${() => saveJob(job, lines)}>${t('job.download')}</button>
+    </div>
     <${History} lines=${lines} />
   `;
+}
+
+// saveJob omits the presigned URLs, so the file gives no access to the images.
+function saveJob(job, history) {
+  const text = JSON.stringify({ job, history }, null, 2);
+  saveFile(job.job_id + '.json', new Blob([text], { type: 'application/json' }));
+}
+
+// Request shows what the app requested: the parameters, and the concepts to change or protect.
+function Request({ job }) {
+  const concepts = Object.fromEntries(
+    Object.entries(job.concepts ?? {}).map(([name, { action, value }]) => [
+      name,
+      [action, value].filter(Boolean).join(' '),
+    ]),
+  );
+  if (job.protect?.length) concepts[t('job.protected')] = job.protect.join(', ');
+  if (job.output_template) concepts[t('job.template')] = job.output_template;
+  const section = (title, members) =>
+    Object.keys(members).length > 0 &&
+    html`
+      <h2>${t(title)}</h2>
+      <div class="job-params"><${Members} of=${members} /></div>
+    `;
+  return [section('job.params', job.params ?? {}), section('job.concepts', concepts)];
 }
 
 function Actions({ job, urls, path, may, reload }) {
@@ -249,6 +269,10 @@ function endingOf(lines) {
   return `${t('status.' + last.to, last.event)}: ${[last.by, last.detail].filter(Boolean).join(', ')}`;
 }
 
+// The server describes a new job with plurals only, such as "1 items of preset p, 1 credits".
+const detailOf = ({ event, detail }) =>
+  event === 'job.created' ? detail?.replace(/\b(1 (?:item|credit))s\b/g, '$1') : detail;
+
 function History({ lines }) {
   const credits = ({ amount, balance }) =>
     amount !== 0 && `${amount > 0 ? '+' : ''}${amount} → ${balance}`;
@@ -262,7 +286,7 @@ function History({ lines }) {
       line.item ?? '',
       line.by,
       html`
-        <${Long} text=${line.detail} />
+        <${Long} text=${detailOf(line)} />
         ${credits(line)}
       `,
     ],

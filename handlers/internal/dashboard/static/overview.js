@@ -1,12 +1,12 @@
 // The first page: is all well, and how did it go?
-import { html, useState } from '/admin/lib/preact-htm.js';
+import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { Chart } from '/admin/chart.js';
 import { backupLag } from '/admin/backups.js';
 import { Problems } from '/admin/problems.js';
 import { daysLeft } from '/admin/storage.js';
 import { t } from '/admin/words.js';
-import { Badge, Card, Failure, Table, bytes, span, usePoll } from '/admin/parts.js';
+import { Badge, Card, Failure, Table, bytes, span, useFilter, usePoll } from '/admin/parts.js';
 
 const unheard = 100; // entries: a member that keeps up says how far it is only now and then
 
@@ -37,7 +37,8 @@ const tones = {
 };
 
 export function Overview({ status: { value: s, error } }) {
-  const [shown, setShown] = useState('1h');
+  const [filter, setFilter] = useFilter();
+  const shown = filter.range === '24h' ? '24h' : '1h';
   const { value: past } = usePoll(() => get('/admin/history?for=' + shown), 10000, [shown]);
   if (!s || error?.elsewhere)
     return html`
@@ -113,7 +114,7 @@ export function Overview({ status: { value: s, error } }) {
     <p class="filters" role="group" aria-label=${t('span')}>
       ${['1h', '24h'].map(
         (of) => html`
-          <button aria-pressed=${shown === of} onClick=${() => setShown(of)}>
+          <button aria-pressed=${shown === of} onClick=${() => setFilter({ range: of })}>
             ${t('span.' + of)}
           </button>
         `,

@@ -63,7 +63,9 @@ export function Queue({ may }) {
           `,
           html`
             ${sum(of)}${' '}
-            <small>${of.map((c) => `${c.class} ${c.depth}`).join(', ')}</small>
+            <small>
+              ${of.length > 0 && `(${of.map((c) => `${c.class}: ${c.depth}`).join(', ')})`}
+            </small>
           `,
           q.retrying[preset] || 0,
           of.length ? span(Math.max(...of.map((c) => c.oldest_s))) : '–',

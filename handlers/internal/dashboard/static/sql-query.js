@@ -34,11 +34,13 @@ async function readText(response) {
 /**
  * runQuery returns a complete result or throws.
  * @param {string} sql
- * @param {AbortSignal} [signal]
+ * @param {{ timeout?: number, signal?: AbortSignal }} [options] The timeout is in seconds.
  * @returns {Promise<{ columns: string[], rows: Value[][], end: object }>}
  */
-export async function runQuery(sql, signal) {
-  const text = await readText(await stream('POST', '/admin/sql', { sql }, signal));
+export async function runQuery(sql, { timeout, signal } = {}) {
+  const text = await readText(
+    await stream('POST', '/admin/sql', { sql, timeout_s: timeout }, signal),
+  );
   const lines = text.split('\n').slice(0, -1); // only complete lines
   const { end, error } = JSON.parse(lines.pop() ?? '{}');
   if (!end) throw new Error(error?.message ?? t('sql.interrupted'));

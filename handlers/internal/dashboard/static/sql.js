@@ -9,6 +9,8 @@ import { t } from '/admin/words.js';
 import '/admin/words/sql.js';
 
 const pageSize = 100;
+const timeouts = [10, 30, 60]; // seconds, from the server's default to its maximum
+const maxRecent = 10;
 
 const examples = {
   status: 'SELECT status, count(*) AS jobs\nFROM jobs_log\nGROUP BY status',
@@ -20,8 +22,9 @@ const examples = {
     'SELECT preset, count(*) AS items, min(ready_since) AS oldest\nFROM queue\nGROUP BY preset',
 };
 
-// The statement survives a visit to another page. It is not stored, because it can contain user data.
+// Statements survive a visit to another page. They are not stored, because they can contain user data.
 let lastStatement = examples.status;
+let recent = []; // newest first
 
 function cell(value) {
   if (value === null)
@@ -141,10 +144,24 @@ function Schema({ choose }) {
   `;
 }
 
+const Recent = ({ choose }) =>
+  recent.length > 0 &&
+  html`
+    <h2>${t('sql.recent')}</h2>
+    ${recent.map(
+      (text) => html`
+        <button key=${text} class="link example recent" title=${text} onClick=${() => choose(text)}>
+          ${text}
+        </button>
+      `,
+    )}
+  `;
+
 /** SQL is the console page. */
 export function SQL() {
   const [statement, setStatement] = useState(lastStatement);
   const [{ running, result, error }, set] = useState({});
+  const [timeout, chooseTimeout] = useState(timeouts[0]);
   const request = useRef(null);
   useEffect(() => () => request.current?.abort(), []);
   const edit = (text) => {
@@ -153,11 +170,12 @@ export function SQL() {
   };
   const run = async (text) => {
     edit(text);
+    recent = [...new Set([text, ...recent])].slice(0, maxRecent);
     request.current?.abort();
     request.current = new AbortController();
     const { signal } = request.current;
     set({ running: true });
-    const outcome = await runQuery(text, signal).then(
+    const outcome = await runQuery(text, { timeout, signal }).then(
       (result) => ({ result }),
       (error) => ({ error }),
     );
@@ -209,6 +227,19 @@ export function SQL() {
               +
               <kbd>Enter</kbd>
             </small>
+            <label class="timeout">
+              ${t('sql.timeout')}
+              <select
+                name="timeout"
+                onChange=${(event) => chooseTimeout(Number(event.target.value))}
+              >
+                ${timeouts.map(
+                  (seconds) => html`
+                    <option value=${seconds} selected=${seconds === timeout}>${seconds} s</option>
+                  `,
+                )}
+              </select>
+            </label>
           </p>
         </form>
         <${Failure} error=${error} />
@@ -228,6 +259,7 @@ export function SQL() {
             </button>
           `,
         )}
+        <${Recent} choose=${edit} />
         <${Schema} choose=${run} />
       </div>
     </div>

@@ -3,9 +3,9 @@ import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { Chart } from '/admin/chart.js';
 import { duration, number, percent } from '/admin/format.js';
-import { Card, Failure, useFilter, usePoll } from '/admin/parts.js';
+import { Card, Failure, query, useFilter, usePoll } from '/admin/parts.js';
 import { isCounted, netIn } from '/admin/usage_csv.js';
-import { Presets, Products, SectionHeading, gpuTime, money } from '/admin/usage_tables.js';
+import { Presets, Products, SectionHeading, addDays, gpuTime, money } from '/admin/usage_tables.js';
 import { language, t } from '/admin/words.js';
 import '/admin/words/usage.js';
 
@@ -95,17 +95,20 @@ function Figures({ usage: { current, previous }, currency }) {
   `;
 }
 
-function Charts({ usage, currency }) {
+// gpuUnit returns the unit of the GPU chart's axis, and its length in seconds.
+function gpuUnit(days) {
+  const max = Math.max(...days.map((day) => day.gpu_s));
+  if (max >= 7200) return ['gpu_hours', 3600];
+  return max >= 120 ? ['gpu_minutes', 60] : ['gpu_seconds', 1];
+}
+
+function Charts({ usage, currency, isPast }) {
+  const [gpuTitle, gpuSeconds] = gpuUnit(usage.days);
+  const lastDay = isPast ? dateFormat().format(new Date(usage.current.to)) : t('usage.today');
   const times = usage.days.map((day) => Date.parse(day.date) / 1000);
   const series = (value) => usage.days.map((day) => (isCounted(usage, day) ? value(day) : null));
   const chart = (title, props) => html`
-    <${Chart}
-      title=${t('usage.' + title)}
-      unit=${t('usage.today')}
-      daily
-      format=${number}
-      ...${props}
-    />
+    <${Chart} title=${t('usage.' + title)} unit=${lastDay} daily format=${number} ...${props} />
   `;
   const columns = (...keys) => ({
     names: keys.map((key) => t('usage.series.' + key, '')),
@@ -126,17 +129,17 @@ function Charts({ usage, currency }) {
         ...columns('credits_spent', 'credits_sold', 'credits_granted'),
         tones: ['info', 'info2', 'quiet'],
       })}
-      ${chart('gpu_hours', {
+      ${chart(gpuTitle, {
         bars: true,
         names: [''],
-        data: [times, series((day) => day.gpu_s / 3600)],
-        format: (hours) => gpuTime(hours * 3600),
+        data: [times, series((day) => day.gpu_s / gpuSeconds)],
+        format: (value) => gpuTime(value * gpuSeconds),
       })}
     </div>
   `;
 }
 
-function Report({ usage, currency }) {
+function Report({ usage, currency, isPast }) {
   const notice = (text) => html`
     <p class="usage-notice" role="status">${text}</p>
   `;
@@ -145,7 +148,7 @@ function Report({ usage, currency }) {
     ${usage.backfilling && notice(t('usage.backfilling'))}
     <${Figures} usage=${usage} currency=${currency} />
     <${SectionHeading} usage=${usage} by="day" />
-    <${Charts} usage=${usage} currency=${currency} />
+    <${Charts} usage=${usage} currency=${currency} isPast=${isPast} />
     <${Products} usage=${usage} />
     <${Presets} usage=${usage} />
     <p><small>${t('usage.notes')}</small></p>
@@ -166,6 +169,25 @@ function Switch({ label, choices, chosen, name = (choice) => choice, choose }) {
   `;
 }
 
+// Shift moves the period by its length. It calls choose with the last day, or '' for today.
+function Shift({ period, days, isPast, choose }) {
+  const earlier = () => choose(addDays(period.to, -days));
+  const later = () => {
+    const to = period ? addDays(period.to, days) : '';
+    choose(to < new Date().toISOString().slice(0, 10) ? to : '');
+  };
+  const button = (key, symbol, disabled, onClick) => html`
+    <button aria-label=${t(key)} title=${t(key)} disabled=${disabled} onClick=${onClick}>
+      ${symbol}
+    </button>
+  `;
+  return html`
+    <span class="usage-switch">
+      ${button('usage.earlier', '←', !period, earlier)}${button('usage.later', '→', !isPast, later)}
+    </span>
+  `;
+}
+
 function CurrencyChoice({ currencies, currency, choose }) {
   return html`
     <select aria-label=${t('usage.currency')} onChange=${(event) => choose(event.target.value)}>
@@ -182,7 +204,13 @@ function CurrencyChoice({ currencies, currency, choose }) {
 export function Usage() {
   const [filter, setFilter] = useFilter();
   const days = periods.includes(filter.days) ? filter.days : '30';
-  const { value: usage, error } = usePoll(() => get('/admin/usage?days=' + days), 30000, [days]);
+  const { to } = filter;
+  const load = async () => ({
+    usage: await get('/admin/usage' + query({ days, to })),
+    isPast: Boolean(to),
+  });
+  const { value, error } = usePoll(load, 30000, [days, to]);
+  const { usage, isPast } = value ?? {};
   if (error?.code === 'FEATURE_LEVEL') {
     return html`
       <h1>${t('usage')}</h1>
@@ -196,7 +224,7 @@ export function Usage() {
   const currency = currencies.includes(filter.currency) ? filter.currency : currencies[0];
   return html`
     <div class="usage">
-      <div class="usage-heading">
+      <div class="section-heading">
         <h1>${t('usage')}</h1>
         ${
           usage &&
@@ -217,6 +245,12 @@ export function Usage() {
               />
             `
           }
+          <${Shift}
+            period=${usage?.current}
+            days=${Number(days)}
+            isPast=${Boolean(to)}
+            choose=${(to) => setFilter({ to })}
+          />
           <${Switch}
             label=${t('usage.period')}
             choices=${periods}
@@ -237,7 +271,7 @@ export function Usage() {
       ${
         usage &&
         html`
-          <${Report} usage=${usage} currency=${currency} />
+          <${Report} usage=${usage} currency=${currency} isPast=${isPast} />
         `
       }
     </div>

@@ -1,7 +1,7 @@
 // The tables of the Usage page, and the formats of their figures.
 import { html } from '/admin/lib/preact-htm.js';
 import { duration, number, percent } from '/admin/format.js';
-import { Table } from '/admin/parts.js';
+import { Table, query } from '/admin/parts.js';
 import { saveUsage } from '/admin/usage_csv.js';
 import { language, t } from '/admin/words.js';
 
@@ -22,13 +22,27 @@ export function money(amount, currency) {
   return currency ? Number(amount).toLocaleString(language, { style: 'currency', currency }) : '–';
 }
 
+/**
+ * addDays moves a UTC date.
+ * @param {string} date Such as 2026-01-31.
+ * @param {number} days
+ */
+export const addDays = (date, days) =>
+  new Date(Date.parse(date) + days * 86_400_000).toISOString().slice(0, 10);
+
+// jobsOf returns the address of the jobs of a preset that were created in a period.
+function jobsOf({ from, to }, preset) {
+  const midnight = 'T00:00:00Z';
+  return '#/jobs' + query({ preset, since: from + midnight, until: addDays(to, 1) + midnight });
+}
+
 const numeric = (key) => ({ label: t('usage.' + key), numeric: true });
 
 /** @param {{usage: object, by: 'day' | 'product' | 'preset'}} props */
 export function SectionHeading({ usage, by }) {
   const title = t('usage.by.' + by);
   return html`
-    <div class="usage-heading">
+    <div class="section-heading">
       <h2>${title}</h2>
       <button
         aria-label=${`${t('usage.download')}: ${title}`}
@@ -114,7 +128,7 @@ export function Presets({ usage }) {
     key: p.preset,
     cells: [
       html`
-        <span class="long">${p.preset}</span>
+        <a class="long" href=${jobsOf(usage.current, p.preset)}>${p.preset}</a>
       `,
       number(p.jobs_created),
       number(p.jobs_failed),

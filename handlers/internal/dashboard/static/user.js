@@ -1,6 +1,7 @@
 // The page of one user: account, actions, subscriptions, payments, jobs and ledger.
 import { html } from '/admin/lib/preact-htm.js';
 import { change, get } from '/admin/api.js';
+import { IDHeading } from '/admin/copy.js';
 import { locale, number } from '/admin/format.js';
 import { t } from '/admin/words.js';
 import {
@@ -145,15 +146,14 @@ export function User({ id, may }) {
     `;
   const send = (verb, method, body) => change(method, `${path}/${verb}`, body).finally(page.again);
   return html`
-    <h1>
-      <span class="id">${id}</span>
-      ${' '}${
+    <${IDHeading} id=${id}>
+      ${
         u.revoked &&
         html`
           <span class="badge failed">${t('revoked')}</span>
         `
       }
-    </h1>
+    <//>
     <${Failure} error=${page.error} />
     <dl class="cards totals">
       <${Card} name=${t('credits')}>

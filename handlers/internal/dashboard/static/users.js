@@ -2,7 +2,7 @@
 import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { number, percent } from '/admin/format.js';
-import { t } from '/admin/words.js';
+import { counted, t } from '/admin/words.js';
 import {
   Card,
   Choice,
@@ -41,7 +41,7 @@ function Totals() {
           <${Card} key=${plan.plan} name=${`${t('plan')}: ${plan.plan}`}>
             ${number(plan.users)}
             <small class="note">
-              ${percent(plan.users / totals.users)} · ${number(plan.credits)} ${t('users.unit')}
+              ${percent(plan.users / totals.users)} · ${counted('users.unit', plan.credits)}
             </small>
           <//>
         `,

@@ -224,6 +224,9 @@ const en = {
   'keys.go': 'then a letter to open a page:',
   'keys.help': 'show this list',
   close: 'Close',
+  copy: 'Copy',
+  copied: 'Copied',
+  'copy.id': 'Copy ID',
 };
 const ko = {
   overview: '개요',
@@ -463,6 +466,9 @@ const ko = {
   'keys.go': '다음에 글자를 눌러 이동:',
   'keys.help': '이 목록 표시',
   close: '닫기',
+  copy: '복사',
+  copied: '복사됨',
+  'copy.id': 'ID 복사',
 };
 
 // problems in Korean, by their code: what is wrong, and what to do. In English the node says it. What stands in [] is left out where its value is missing.
@@ -677,6 +683,14 @@ export function switchLanguage() {
 }
 
 export const t = (key, otherwise) => all[language][key] ?? otherwise ?? en[key] ?? key;
+
+/**
+ * counted returns the text of a key with {n} filled in. It uses KEY.one, if there is one, for 1.
+ * @param {string} key
+ * @param {number} n
+ */
+export const counted = (key, n) =>
+  (n === 1 ? t(key + '.one', t(key)) : t(key)).replace('{n}', n.toLocaleString(language));
 
 // problemWords are what is wrong and what to do about it.
 export function problemWords(p) {

@@ -12,7 +12,7 @@ import {
 } from '/admin/config/controls.js';
 import { getIn, keyOf, startsWith } from '/admin/config/document.js';
 import { useEditor } from '/admin/config/draft.js';
-import { localized } from '/admin/config/tree.js';
+import { localized, unitOf } from '/admin/config/tree.js';
 
 /** @typedef {{node: import('./tree.js').Node, path: import('./document.js').Path}} Place */
 
@@ -160,7 +160,7 @@ export function Field({ node, path, onChange }) {
         ${
           node.unit &&
           html`
-            <span class="config-unit">${localized(node.unit)}</span>
+            <span class="config-unit">${unitOf(node, props.value)}</span>
           `
         }
       </div>

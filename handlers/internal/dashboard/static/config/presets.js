@@ -5,7 +5,7 @@ import { Checkbox, Select, TextInput, ValueList } from '/admin/config/controls.j
 import { Invalid, getIn, keyOf, setIn } from '/admin/config/document.js';
 import { useEditor } from '/admin/config/draft.js';
 import { Field, Frame } from '/admin/config/field.js';
-import { localized } from '/admin/config/tree.js';
+import { localized, unitOf } from '/admin/config/tree.js';
 import { formatValue, parseValue } from '/admin/config/values.js';
 
 /** @typedef {import('./field.js').Place} Place */
@@ -119,7 +119,7 @@ function Surcharge({ node, path, param }) {
         set=${(credits) => set(value, credits)}
         attributes=${{ name: keyOf([...path, value]), placeholder: '0' }}
       />
-      <span class="config-unit">${localized(node.unit)}</span>
+      <span class="config-unit">${unitOf(node, getIn(param.surcharge, [value]))}</span>
     </label>
   `;
   const control = () => values.map(row);

@@ -41,6 +41,15 @@ for (const row of nodes) {
 /** @type {(pair?: string[]) => string} */
 export const localized = (pair) => pair?.[language === 'ko' ? 1 : 0] ?? '';
 
+/**
+ * Returns the unit of a setting, in the singular for 1.
+ * @type {(node: {unit: string[]}, value: any) => string}
+ */
+export function unitOf(node, value) {
+  const unit = localized(node.unit);
+  return value === 1 ? unit.replace(/ies$/, 'y').replace(/s$/, '') : unit;
+}
+
 /** @type {(node: Node) => boolean} */
 export const isEntry = (node) => node.name === 'NAME' || node.name === '[]';
 

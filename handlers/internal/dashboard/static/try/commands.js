@@ -1,6 +1,7 @@
 // Shell commands that the Try it page offers to copy.
 import { html, useRef, useState } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
+import { copyTextOf } from '/admin/copy.js';
 import { t } from '/admin/words.js';
 import { usePoll } from '/admin/parts.js';
 import { costOf, filesOf, isShared, itemCount, requestOf, reusesInputs } from '/admin/try/draft.js';
@@ -15,19 +16,13 @@ function Command({ label, text }) {
   const code = useRef(null);
   const [copied, setCopied] = useState('');
   const copy = async () => {
-    getSelection().selectAllChildren(code.current);
-    // The Clipboard API is missing on plain HTTP, and its permission can be denied.
-    const done = await navigator.clipboard?.writeText(text).then(
-      () => true,
-      () => false,
-    );
-    if (done || document.execCommand('copy')) setCopied(text);
+    if (await copyTextOf(code.current)) setCopied(text);
   };
   return html`
     <div class="try-command">
       <small>${label}</small>
       <button type="button" class="link" onClick=${copy}>
-        ${t(copied === text ? 'try.copied' : 'try.copy')}
+        ${t(copied === text ? 'copied' : 'copy')}
       </button>
       <pre ref=${code}>${text}</pre>
     </div>

@@ -1,6 +1,6 @@
 // The fields of the Try it form.
 import { html, useEffect, useRef, useState } from '/admin/lib/preact-htm.js';
-import { t } from '/admin/words.js';
+import { counted, t } from '/admin/words.js';
 import { bytes } from '/admin/parts.js';
 import { choicesOf, isRequired, isShared, surchargeOf, textOf } from '/admin/try/draft.js';
 
@@ -138,7 +138,7 @@ function hintOf(param) {
   const parts = [param.type];
   if (param.min != null) parts.push(`≥ ${JSON.stringify(param.min)}`);
   if (param.max != null) parts.push(`≤ ${JSON.stringify(param.max)}`);
-  if (param.max_length) parts.push(t('try.maxlength').replace('{n}', param.max_length));
+  if (param.max_length) parts.push(counted('try.maxlength', param.max_length));
   if (param.default == null) parts.push(t(isRequired(param) ? 'try.required' : 'try.optional'));
   return parts.join(' · ');
 }

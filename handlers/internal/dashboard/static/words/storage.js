@@ -11,7 +11,7 @@ addWords(
     'storage.days.overview': 'Days of storage left',
     'storage.full': 'full',
     'storage.help':
-      'These totals count each image once, and allow for its replicas. Growth is measured over the last 24 hours.',
+      'These totals count each image once, and allow for its replicas. Stored is the size at the last scan. Growth is measured over the last 24 hours.',
     'storage.noforecast': 'A forecast needs an hour of growth, and a report from every node.',
     'storage.external': 'External S3',
     'storage.external.help': 'Images are in this bucket, so its provider reports their size:',
@@ -61,7 +61,7 @@ addWords(
     'storage.days.overview': '저장 공간 남은 일수',
     'storage.full': '가득 참',
     'storage.help':
-      '합계는 이미지마다 한 번만 세며, 복제본에 필요한 공간을 반영합니다. 증가량은 최근 24시간 기준입니다.',
+      '합계는 이미지마다 한 번만 세며, 복제본에 필요한 공간을 반영합니다. 저장 용량은 마지막 스캔 기준이고, 증가량은 최근 24시간 기준입니다.',
     'storage.noforecast': '예측에는 1시간 이상의 증가 기록과 모든 노드의 보고가 필요합니다.',
     'storage.external': '외부 S3',
     'storage.external.help': '이미지는 다음 버킷에 있으며, 용량은 해당 제공업체에서 확인하세요:',
