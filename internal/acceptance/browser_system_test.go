@@ -25,6 +25,11 @@ func TestBrowser_SystemPages(t *testing.T) {
 	b.checkStoragePage(c)
 	b.checkSQLConsole(u)
 	b.checkAuditLabels(c)
+
+	b.clickOn(`header a[href="#/overview"]`)
+	b.sees("Commit latency")
+	b.awaitScript("the header stays above a page that has no tabs",
+		`document.querySelector('header').offsetTop < document.querySelector('main').offsetTop`)
 }
 
 // isAccessibleOnBothScreens checks the page as it is now on a phone and on a desktop.
