@@ -222,9 +222,10 @@ func TestRecentCommits_AreBoundedInNumberAndAge(t *testing.T) {
 }
 
 // Repair is limited to one byte a second here, so the third copies must come from the uploads.
+// If a record arrives before the first byte of its third copy, the next walk reports that copy.
 func TestCluster_ThirdCopyNeedsNoPull(t *testing.T) {
 	t.Parallel()
-	members := startPaced(t, 3, Pace{Pull: 1, Tell: 10 * time.Millisecond}, all)
+	members := startPaced(t, 3, Pace{Pull: 1, Tell: 10 * time.Millisecond, Walk: 100 * time.Millisecond}, all)
 	for _, m := range members {
 		upload(t, m, m.id, strings.Repeat("x", 2*burst))
 	}
