@@ -17,7 +17,7 @@ type TestUser struct {
 	UserID  string `json:"user_id"`
 	Plan    string `json:"plan"`
 	Credits int64  `json:"credits"`
-	Token   string `json:"token"` // An app token for the user.
+	Token   string `json:"token"` // An app token that can run jobs for up to one hour.
 }
 
 // TestUser returns a token for the test user of a plan, who then has at least the given credits.

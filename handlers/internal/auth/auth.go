@@ -101,6 +101,10 @@ func (s *Authenticator) AuthenticateUser(c *api.Call) error {
 		return err
 	case s.signedOut(claims):
 		return fsm.Refuse(api.AuthExpiredToken, "the identity provider has ended this session; sign in again")
+	case claims.operator != "":
+		if err := s.checkDelegation(c, claims.operator); err != nil {
+			return err
+		}
 	}
 	c.User, c.By, c.IdempotencyScope = claims.user, "user "+claims.user, claims.user
 	c.Holder = c.By

@@ -11,6 +11,8 @@
 //     a revocation waits before it is answered. Users are looked up again in every command and
 //     every linearizable read: a revoked user changes nothing from the entry on that
 //     revokes it, and sees at most a node that was told ?consistency=stale and is behind.
+//   - A test user's token is valid only while the operator's token that requested it is. It cannot
+//     obtain another token.
 //   - A refusal for want of scope, or of a good token, writes no entry.
 //
 // # Why not …

@@ -41,6 +41,8 @@ type claims struct {
 	key  []byte // that has verified it
 	iat  time.Time
 	exp  time.Time
+
+	operator string // the operatorID in a delegated token; otherwise empty
 }
 
 // tokens signs and verifies JWTs with the replicated keys, so that every node verifies every node's tokens and keys can roll.
@@ -53,9 +55,9 @@ type tokens struct {
 
 func newTokens(n *node.Node) *tokens { return &tokens{n, limit.NewCache[[32]byte, claims](cacheHalf)} }
 
-// sign issues a token for the user: sub, iat, exp and iss, and nothing else. iss is the cluster's id: a router in front of several
-// clusters sends whoever shows the token to the one that has signed it. Nothing here reads it, since nothing here would sign another.
-func (t *tokens) sign(ctx context.Context, user, cluster string, now time.Time, life time.Duration) (string, error) {
+// sign issues a token for the user: sub, iat, exp, iss and, if it is delegated, the operator. iss is
+// the cluster's ID, by which a router in front of several clusters finds the token's issuer.
+func (t *tokens) sign(ctx context.Context, cluster string, c claims) (string, error) {
 	kid, secret, err := t.newest(ctx)
 	if err != nil {
 		return "", err
@@ -64,7 +66,11 @@ func (t *tokens) sign(ctx context.Context, user, cluster string, now time.Time, 
 	if err != nil {
 		return "", err
 	}
-	token, err := jwt.NewBuilder().Issuer(cluster).Subject(user).IssuedAt(now).Expiration(now.Add(life)).Build()
+	builder := jwt.NewBuilder().Issuer(cluster).Subject(c.user).IssuedAt(c.iat).Expiration(c.exp)
+	if c.operator != "" {
+		builder.Claim(operatorClaim, c.operator)
+	}
+	token, err := builder.Build()
 	if err != nil {
 		return "", fmt.Errorf("build token: %w", err)
 	}
@@ -82,7 +88,8 @@ func (s *Authenticator) IssueToken(c *api.Call, user string) (string, error) {
 	if life <= 0 { // this node has not heard of Genesis yet, though the answer came through it
 		life = time.Duration(fsm.DefaultSettings().TokenLife)
 	}
-	return s.jwt.sign(c, user, v.ClusterID(), s.Node.Now(), life)
+	now := s.Node.Now()
+	return s.jwt.sign(c, v.ClusterID(), claims{user: user, iat: now, exp: now.Add(life)})
 }
 
 // verify gives the token's claims by keys as how sees them, errForged or errExpired. Another error means
@@ -126,7 +133,9 @@ func read(token, kid string, secret []byte) (claims, error) {
 	if err != nil || parsed.Subject() == "" || parsed.Expiration().IsZero() || !api.ValidName.MatchString(parsed.Subject()) {
 		return claims{}, errForged
 	}
-	return claims{user: parsed.Subject(), kid: kid, key: secret, iat: parsed.IssuedAt(), exp: parsed.Expiration()}, nil
+	c := claims{user: parsed.Subject(), kid: kid, key: secret, iat: parsed.IssuedAt(), exp: parsed.Expiration()}
+	c.operator, _ = parsed.PrivateClaims()[operatorClaim].(string)
+	return c, nil
 }
 
 func (c claims) expired(now time.Time) error {

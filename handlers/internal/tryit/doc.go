@@ -6,7 +6,7 @@
 //
 //   - A token is issued only for an account that has the test marker and that nobody can sign in
 //     to: it has no device, email address, linked identity or alias. The caller cannot name the user.
-//   - Each token is in the audit log before it is issued.
+//   - Each token is in the audit log before it is issued. It ends with the operator's token.
 //   - Credits come from ordinary grants, so the ledger balances.
 //   - An upload is relayed only to an input of a test user's job. The caller supplies no URL or key.
 //
@@ -15,7 +15,7 @@
 //   - POST /auth/anon from the browser. It counts as a sign-up, receives start credits, depends on
 //     App Check and leaves a device hash that opens the account.
 //   - A state machine command for test users. Import already creates a user with a chosen ID, plan
-//     and provider, and it works during a rolling upgrade.
+//     and provider.
 //   - The scope operate. A test user's credits can be merged into a real account, so issuing its
 //     token needs the same scope as granting credits.
 //   - Uploading from the browser to the presigned URL. That needs a wider connect-src, CORS on the

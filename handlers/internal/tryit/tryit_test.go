@@ -1,11 +1,14 @@
 package tryit_test
 
 import (
+	"encoding/base64"
+	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers"
+	"github.com/akfldk1028/stoker/handlers/internal/api"
 	"github.com/akfldk1028/stoker/handlers/internal/apitest"
 )
 
@@ -85,6 +88,40 @@ func TestTestUser_IsNeverARealUser(t *testing.T) {
 				t.Errorf("got the user %s and the account %v, want u_test_free.2", id, me)
 			}
 		})
+	}
+}
+
+func TestTestToken_EndsWithTheOperatorToken(t *testing.T) {
+	h := apitest.Start(t)
+	h.NewToken("ann", m{"scope": "admin"})
+	request := testUserRequest(h, "pro", 2)
+	request.Token = "ann"
+	token := h.Expect(200, request).Data["token"].(string)
+	_, colleague := testUser(h, "pro", 2)
+	job := createJob(h, token)
+
+	h.Expect(200, h.AdminRequest("DELETE", "/admin/tokens/ann", nil))
+	readJob := apitest.Request{Method: "GET", Path: "/jobs/" + job, Token: token}
+	h.ExpectError(api.AuthExpiredToken, readJob)
+	h.NewToken("ann", m{"scope": "admin"})
+	h.ExpectError(api.AuthExpiredToken, readJob)
+	createJob(h, colleague)
+}
+
+func TestTestToken_CannotExtendItsAccess(t *testing.T) {
+	h := apitest.Start(t)
+	_, token := testUser(h, "pro", 1)
+	payload, err := base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var claims struct{ Iat, Exp int64 }
+	if err := json.Unmarshal(payload, &claims); err != nil || claims.Exp-claims.Iat != 3600 {
+		t.Errorf("want a token for one hour, got %s (%v)", payload, err)
+	}
+	for _, route := range []string{"POST /auth/refresh", "POST /me/export", "GET /me/export", "DELETE /me", "POST /payments/portal"} {
+		method, path, _ := strings.Cut(route, " ")
+		h.ExpectError(fsm.Forbidden, apitest.Request{Method: method, Path: path, Token: token})
 	}
 }
 

@@ -7,14 +7,12 @@ import (
 	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 	"github.com/akfldk1028/stoker/handlers/internal/api"
+	"github.com/akfldk1028/stoker/handlers/internal/auth"
 )
 
 const (
 	// testProvider is the auth_provider that marks a test user.
 	testProvider = "stoker-test"
-
-	// levelProviders is the feature level from which an import stores the provider.
-	levelProviders = 4
 
 	// maxCandidates bounds the search for an ID that no other account uses.
 	maxCandidates = 1000
@@ -29,7 +27,8 @@ func (s *Handlers) userRoutes() []api.Route {
 			ID: "adminTestUser", Summary: "Issue an app token for the test user of a plan", Strict: true,
 			Description: "Creates the user on first use, and grants the credits that it lacks. The user's ID starts " +
 				"with u_test_, and its auth_provider is stoker-test. Nobody can sign in as this user, and " +
-				"App Check does not apply to it.",
+				"App Check does not apply to it. The token can only run jobs and read the account. It ends after one " +
+				"hour, or when the caller's token is revoked or expires. Requires feature level 12.",
 			RequestExample:  `{"plan": "pro", "credits": 3}`,
 			ResponseExample: `{"user_id": "u_test_pro", "plan": "pro", "credits": 3, "token": "eyJhbGciOiJIUzI1NiIsImtpZCI6ImsxIn0.e30.c2ln"}`,
 			Errors:          []fsm.Code{fsm.FeatureLevel},
@@ -54,7 +53,7 @@ func (s *Handlers) issueTestToken(c *api.Call, in client.TestUserRequest) (out c
 	if _, err := api.Apply(c, fsm.Note{Action: "IssueTestToken", Subject: user.ID}); err != nil {
 		return out, err
 	}
-	token, err := s.Auth.IssueToken(c, user.ID)
+	token, err := s.Auth.IssueDelegatedToken(c, user.ID)
 	return client.TestUser{UserID: user.ID, Plan: user.Plan, Credits: user.Credits, Token: token}, err
 }
 
@@ -68,8 +67,8 @@ func ensureTestUser(c *api.Call, plan string) (fsm.User, error) {
 	if _, known := v.Plan(plan); !known {
 		return fsm.User{}, api.Invalid("plan", "plan %.80q not found", plan)
 	}
-	if v.Level() < levelProviders {
-		return fsm.User{}, fsm.Refuse(fsm.FeatureLevel, "test users require feature level %d; run `stoker upgrade finalize`", levelProviders)
+	if v.Level() < auth.LevelDelegatedTokens {
+		return fsm.User{}, fsm.Refuse(fsm.FeatureLevel, "test users require feature level %d; run `stoker upgrade finalize`", auth.LevelDelegatedTokens)
 	}
 	for candidate := 1; candidate <= maxCandidates; candidate++ {
 		id := testUserID(plan, candidate)
