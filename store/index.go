@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sort"
 
 	bolt "go.etcd.io/bbolt"
 )
@@ -132,106 +131,6 @@ func position(indexKey, primary Key) Key {
 }
 
 func primarySize(k Key) []byte { return binary.AppendUvarint(nil, uint64(len(k))) }
-
-// builtSpace holds a row for each index whose positions are complete in this
-// file. It is in the store's own space, the one without a name.
-const builtSpace = "\x00index/"
-
-// reindex makes the file's indexes the declared ones, in one transaction: those
-// that a new version of the program brings are built from the records, those it
-// no longer has are dropped. A dropped index must not stay, since nobody keeps
-// it up to date until a later version may declare it again.
-func reindex(db *bolt.DB) (err error) {
-	defer RecoverCorrupt(&err)
-	var missing []*space
-	var stale []string
-	err = db.View(func(tx *bolt.Tx) error {
-		missing, stale = auditIndexes(tx.Bucket(rowsBucket))
-		return nil
-	})
-	if err == nil && len(missing)+len(stale) > 0 {
-		err = db.Update(func(tx *bolt.Tx) error {
-			b := tx.Bucket(rowsBucket)
-			for _, name := range stale {
-				if err := dropIndex(b, name); err != nil {
-					return err
-				}
-			}
-			for _, d := range missing {
-				if err := buildIndex(b, d); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("store: rebuild indexes: %w", err)
-	}
-	return nil
-}
-
-// auditIndexes returns the declared indexes that the file lacks and the names of
-// those in the file that are not declared.
-func auditIndexes(b *bolt.Bucket) (missing []*space, stale []string) {
-	built := map[string]bool{}
-	eachIn(b, builtSpace, func(k, _ []byte) { built[string(k[len(builtSpace):])] = true })
-	for _, d := range declaredSpaces() {
-		if d.table != nil && !built[d.name] {
-			missing = append(missing, d)
-		}
-		delete(built, d.name)
-	}
-	for name := range built {
-		stale = append(stale, name)
-	}
-	return missing, stale
-}
-
-func dropIndex(b *bolt.Bucket, name string) error {
-	doomed := [][]byte{[]byte(builtSpace + name)}
-	eachIn(b, name+"\x00", func(k, _ []byte) { doomed = append(doomed, bytes.Clone(k)) })
-	for _, k := range doomed {
-		if err := b.Delete(k); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func buildIndex(b *bolt.Bucket, d *space) error {
-	type row struct {
-		position string
-		value    []byte
-	}
-	var rows []row // a bucket must not change while a cursor walks it
-	totals := map[Key]Total{}
-	eachIn(b, d.table.prefix, func(k, v []byte) {
-		primary := Key(k[len(d.table.prefix):])
-		for _, p := range d.derive(primary, unseal(k, v)) {
-			if d.aggregate {
-				for _, group := range d.rowsOf(groupOf(p)) {
-					totals[group] = totals[group].plus(p, 1)
-				}
-			} else {
-				rows = append(rows, row{d.prefix + string(position(p, primary)), primarySize(primary)})
-			}
-		}
-	})
-	for group, total := range totals {
-		rows = append(rows, row{d.prefix + string(group), total.encode()})
-	}
-	// bbolt splits a node only at the commit: out of order, each row would move half of those before it.
-	sort.Slice(rows, func(i, j int) bool { return rows[i].position < rows[j].position })
-	for _, r := range rows {
-		k := []byte(r.position)
-		if err := b.Put(k, seal(k, r.value)); err != nil {
-			return err
-		}
-	}
-	k := []byte(builtSpace + d.name)
-	return b.Put(k, seal(k, nil))
-}
 
 func eachIn(b *bolt.Bucket, space string, fn func(k, v []byte)) {
 	c := b.Cursor()

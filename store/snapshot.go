@@ -11,6 +11,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -197,7 +198,7 @@ func (s *Store) Restore(r io.Reader) (header []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if header, err = load(f.db, r); err == nil {
+	if header, err = load(f.db, r, s.options.Logger); err == nil {
 		err = s.swap(f, pending)
 	}
 	if err != nil {
@@ -268,7 +269,7 @@ const loadBytes = 4 << 20
 // load fills an empty file, opened without syncs, from a stream and syncs it. It
 // does so once, at the end: until the file has its name, a crash only leaves
 // rubbish behind.
-func load(db *bolt.DB, r io.Reader) ([]byte, error) {
+func load(db *bolt.DB, r io.Reader, log *slog.Logger) ([]byte, error) {
 	in := &stream{r: bufio.NewReaderSize(r, 64<<10), digest: sha256.New()}
 	header, err := ReadHeader(in)
 	if err != nil {
@@ -289,7 +290,7 @@ func load(db *bolt.DB, r io.Reader) ([]byte, error) {
 	if err := in.finish(); err != nil {
 		return nil, fmt.Errorf("store: restore: %w", err)
 	}
-	if err := reindex(db); err != nil {
+	if err := reindex(db, log); err != nil {
 		return nil, err
 	}
 	if err := db.Sync(); err != nil {

@@ -111,7 +111,7 @@ func (s *Store) begin() error {
 	if err := SyncDir(s.dir); err != nil {
 		return err
 	}
-	if err := reindex(s.file.db); err != nil {
+	if err := reindex(s.file.db, s.options.Logger); err != nil {
 		return err
 	}
 	b, err := newBase(s.file)
@@ -254,8 +254,8 @@ func (s *Store) closeFailed(err error) {
 
 // Options of Open. The zero value is good for production.
 type Options struct {
-	// Logger gets a line for each flush that took over a second and for a file
-	// that did not close. Nil: nothing is logged.
+	// Logger gets a line for each flush that took over a second, for a build of
+	// indexes and for a file that did not close. Nil: nothing is logged.
 	Logger *slog.Logger
 
 	// FlushBytes of unflushed rows start a flush. Update waits when twice as
