@@ -1,5 +1,12 @@
 package client
 
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+)
+
 // Param declares one parameter of a preset.
 type Param struct {
 	// One of string, integer, number, boolean or json.
@@ -21,6 +28,41 @@ type Param struct {
 	// Extra credits per item, by value. A string is its own key. Other values are written as in
 	// JSON, such as "4" or "true".
 	Surcharge map[string]int64 `toml:"surcharge" json:"surcharge,omitempty"`
+}
+
+// UnmarshalJSON decodes the numbers in Choices and Default as float64. An integer that would lose
+// digits, such as a 64-bit seed, becomes a [json.Number] instead.
+func (p *Param) UnmarshalJSON(text []byte) error {
+	type plain Param
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err := decoder.Decode((*plain)(p)); err != nil {
+		return err
+	}
+	floatsWhereExact(p.Choices)
+	p.Default = floatsWhereExact(p.Default)
+	return nil
+}
+
+// floatsWhereExact converts the numbers in a decoded value. It changes slices and maps in place.
+func floatsWhereExact(value any) any {
+	switch v := value.(type) {
+	case json.Number:
+		number, err := v.Float64()
+		isInteger := !strings.ContainsAny(v.String(), ".eE")
+		if err == nil && (!isInteger || strconv.FormatFloat(number, 'f', -1, 64) == v.String()) {
+			return number
+		}
+	case []any:
+		for i, element := range v {
+			v[i] = floatsWhereExact(element)
+		}
+	case map[string]any:
+		for name, member := range v {
+			v[name] = floatsWhereExact(member)
+		}
+	}
+	return value
 }
 
 // The values of [PresetInput.Per].

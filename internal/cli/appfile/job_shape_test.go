@@ -13,8 +13,9 @@ func TestJobShapes_SurviveDeployAndPull(t *testing.T) {
 	lines := []string{
 		`[presets.draw]`, `plans = ["pro"]`, `inputs = []`, `outputs = [{ name = "image" }, { name = "mask", optional = true }]`,
 		`[presets.draw.params.scale]`, `type = "number"`, `choices = [0.5, 4000000]`, `min = 0`, `default = 0.5`, `surcharge = { "0.5" = 2 }`,
+		`[presets.draw.params.seed]`, `type = "number"`, `choices = [1, 9007199254740993]`, `default = 9007199254740993`,
 		`[presets.draw.params.tile]`, `type = "boolean"`, `default = false`,
-		`[presets.draw.params.box]`, `type = "json"`, `default = { size = [1, 2], title = "" }`,
+		`[presets.draw.params.box]`, `type = "json"`, `default = { size = [1, -9223372036854775807], title = "" }`,
 		`[presets.face]`, `inputs = [{ name = "face", per = "job", min = 0, max = 20 }]`, `outputs = []`,
 		`[limits]`, `max_upload = "1MiB"`, `max_output = "1GiB"`,
 	}
