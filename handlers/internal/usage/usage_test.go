@@ -110,7 +110,8 @@ var scaled = []apitest.ScaleCase{{Name: "usage", Prepare: func(h *apitest.Server
 	apitest.ApplyMany(h, n, func(i int) fsm.Command[fsm.Job] {
 		return fsm.CreateJob{User: fmt.Sprint("u", i), ID: fmt.Sprint("j", i), Preset: "interior", Items: 1}
 	})
-	return func() { h.Expect(200, h.AdminRequest("GET", "/admin/usage?days=1", nil)) }
+	// Two days include these jobs even if the test runs across midnight.
+	return func() { h.Expect(200, h.AdminRequest("GET", "/admin/usage?days=2", nil)) }
 }}}
 
 func TestScale(t *testing.T) { apitest.CheckScale(t, scaled) }
