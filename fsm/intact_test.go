@@ -291,6 +291,7 @@ func argumentsOf(v *View) map[string][]any {
 		"ListUsers": {UserQuery{Limit: 2}}, "ListPayments": {PaymentQuery{Limit: 2}}, "Emails": {user},
 		"Subscriptions": {"u1"}, "PaymentOf": {"stripe", "pi_1"}, "Payments": {"u1", false, (*Payment)(nil)},
 		"Audit": {Mark{}}, "AuditAfter": {Mark{}}, "AuditBy": {"ada", Mark{}}, "AuditByAfter": {"ada", Mark{}},
+		"SearchAudit": {AuditQuery{}}, "JobsWithPrefix": {"u", Mark{}}, "JobHasPrefix": {job, "ann@"},
 		"Feed": {Mark{}}, "FeedAt": {summer}, "Kept": {uint64(1), Mark{}}, "WallAt": {v.Clock()},
 		"Scrub": {func(int) error { return nil }},
 	}

@@ -79,6 +79,15 @@ func (o *listOrder[V]) scan(r store.Reader, source orderedRows[V], group store.K
 // merge is scan over several groups. It lets one index serve a list with and without a filter on
 // the group.
 func (o *listOrder[V]) merge(r store.Reader, source orderedRows[V], groups []store.Key) iter.Seq[V] {
+	lists := make([]iter.Seq[V], len(groups))
+	for i, group := range groups {
+		lists[i] = o.scan(r, source, group)
+	}
+	return o.interleave(lists)
+}
+
+// interleave yields the rows of sorted lists in order. It yields a row that is in several lists once.
+func (o *listOrder[V]) interleave(lists []iter.Seq[V]) iter.Seq[V] {
 	type head struct {
 		row      V
 		position store.Key
@@ -95,15 +104,20 @@ func (o *listOrder[V]) merge(r store.Reader, source orderedRows[V], groups []sto
 			at, _ := slices.BinarySearchFunc(heads, position, func(h head, k store.Key) int { return o.compare(h.position, k) })
 			heads = slices.Insert(heads, at, head{row, position, next})
 		}
-		for _, group := range groups {
-			next, stop := iter.Pull(o.scan(r, source, group))
+		for _, list := range lists {
+			next, stop := iter.Pull(list)
 			defer stop()
 			advance(next)
 		}
-		for len(heads) > 0 && yield(heads[0].row) {
-			next := heads[0].next
+		var previous store.Key
+		for len(heads) > 0 {
+			first := heads[0]
+			if first.position != previous && !yield(first.row) {
+				return
+			}
+			previous = first.position
 			heads = slices.Delete(heads, 0, 1)
-			advance(next)
+			advance(first.next)
 		}
 	}
 }

@@ -16,7 +16,8 @@ func (s *Handlers) auditRoutes() []api.Route {
 	return []api.Route{
 		api.OnView("GET", "/admin/audit", api.AdminRead, 200, s.adminAudit, &api.Spec{
 			ID: "adminAudit", Summary: "List the audit log of operator actions",
-			Description: "Includes rejected actions. Rows are returned newest first and are retained for 400 days.",
+			Description: "Includes rejected actions. Rows are returned newest first and are retained for 400 days. " +
+				"Each request scans a limited number of rows, so a short or empty page can still have a `next_cursor`.",
 			ResponseExample: `{"rows": [{"id": "a_2f-1", "at": "2025-01-02T03:04:05.678Z", "who": "ci", "action": "GrantCredits",
 			"subject": "u_a2b3c4d5e6f7g2h3i4j5", "detail": "+100: order 4711", "code": "",
 			"request_id": "req_k3x7c2v5n6a4m2pqw8zt"}], "next_cursor": null}`,
@@ -48,15 +49,23 @@ type auditOf struct {
 	Who   string    `query:"who" doc:"Filter by token name."`
 	Since time.Time `query:"since" doc:"Return only rows recorded since this time (RFC 3339)."`
 
-	Search string `query:"search" doc:"Filter by text in the who, action, subject or detail field."`
+	Action  string `query:"action" doc:"Filter by action, such as GrantCredits."`
+	Subject string `query:"subject" doc:"Filter by the start of the subject, such as a user ID."`
+	Search  string `query:"search" doc:"Filter by text in the who, action, subject or detail field. Unlike the other filters, this uses no index."`
 }
 
 // adminAudit lists the audit log: newest first from ?cursor= on, or with
 // ?after= oldest first from behind an id on ("0" is before all), for whoever
-// follows or exports it. ?who=, ?since= and ?search= choose.
+// follows or exports it.
 func (s *Handlers) adminAudit(c *api.Call, v *fsm.View, in auditOf) (out api.Paged[client.AuditPage], err error) {
 	rows := v.Audit(in.Before())
 	switch {
+	case in.Action != "" || in.Subject != "":
+		q := fsm.AuditQuery{Action: in.Action, SubjectPrefix: in.Subject, After: in.Before()}
+		if in.After.given {
+			q.OldestFirst, q.After = true, in.After.Mark
+		}
+		rows = v.SearchAudit(q)
 	case in.Who != "" && in.After.given:
 		rows = v.AuditByAfter(in.Who, in.After.Mark)
 	case in.Who != "":
@@ -70,7 +79,7 @@ func (s *Handlers) adminAudit(c *api.Call, v *fsm.View, in auditOf) (out api.Pag
 
 // has says whether a row is one that is searched for.
 func (q *auditOf) has(a fsm.Audited) bool {
-	if q.Who != "" && a.Who != q.Who {
+	if q.Who != "" && a.Who != q.Who || q.Action != "" && a.Action != q.Action || !strings.HasPrefix(a.Subject, q.Subject) {
 		return false
 	}
 	text := strings.ToLower(q.Search)
@@ -89,7 +98,7 @@ func auditRows(rows iter.Seq[fsm.Audited], in auditOf) (out []client.AuditRow, n
 			break
 		}
 		if !in.has(a) {
-			if skipped++; in.Search != "" && skipped == resource.MaxSkipped {
+			if skipped++; in.Search+in.Action+in.Subject != "" && skipped == resource.MaxSkipped {
 				return out, new(api.FormatCursor(fsm.Mark{Index: a.Index, Ordinal: a.Ordinal}))
 			}
 			continue

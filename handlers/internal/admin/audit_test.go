@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,6 +80,43 @@ func TestAudit_Search(t *testing.T) {
 	for text, rows := range map[string]int{"order+17": 1, "grantcredits": 1, u.ID[3:]: 1, "admin": 2, "nobody": 0} {
 		if a := h.Expect(200, h.AdminRequest("GET", "/admin/audit?search="+text, nil)); len(a.Data["rows"].([]any)) != rows {
 			t.Errorf("%s: %s", text, a.Body)
+		}
+	}
+}
+
+func TestAudit_FiltersByActionAndSubject(t *testing.T) {
+	h := apitest.Start(t)
+	h.Import(m{"users": []m{apitest.LegacyUser("u_1", nil), apitest.LegacyUser("u_12", nil), apitest.LegacyUser("u_2", nil)}})
+	for _, user := range []string{"u_1", "u_2", "u_12"} {
+		h.Expect(200, h.AdminRequest("POST", "/admin/users/"+user+"/credits", m{"amount": 5, "reason": "order"}))
+	}
+	h.Expect(200, h.AdminRequest("PUT", "/admin/users/u_1/plan", m{"plan": "free"}))
+	for query, want := range map[string]string{
+		"subject=u_1":                         "u_1 u_12 u_1",
+		"subject=u_":                          "u_1 u_12 u_2 u_1",
+		"subject=_1":                          "",
+		"action=GrantCredits":                 "u_12 u_2 u_1",
+		"action=Grant":                        "",
+		"action=GrantCredits&subject=u_1":     "u_12 u_1",
+		"action=GrantCredits&who=nobody":      "",
+		"subject=" + strings.Repeat("x", 999): "",
+	} {
+		// cursor pages from the newest row, and after from the oldest.
+		for parameter, cursor := range map[string]string{"cursor": "", "after": "0"} {
+			var subjects []string
+			for more := true; more; {
+				page := h.Expect(200, h.AdminRequest("GET", "/admin/audit?limit=1&"+query+"&"+parameter+"="+cursor, nil)).Data
+				for _, row := range page["rows"].([]any) {
+					subjects = append(subjects, row.(map[string]any)["subject"].(string))
+				}
+				cursor, more = page["next_cursor"].(string)
+			}
+			if parameter == "after" {
+				slices.Reverse(subjects)
+			}
+			if got := strings.Join(subjects, " "); got != want {
+				t.Errorf("%.40s with %s: got %q, want %q", query, parameter, got, want)
+			}
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (s *Handlers) jobRoutes() []api.Route {
 	return []api.Route{
 		api.On("GET", "/admin/jobs", api.AdminRead, 200, s.adminJobs, &api.Spec{
 			ID: "adminJobs", Summary: "List the jobs of all users, newest first", Reads: true,
-			Description: "Archived jobs are not listed. With `search` or `user`, each request scans a limited number of " +
+			Description: "Archived jobs are not listed. With `search`, `prefix` or `user`, each request scans a limited number of " +
 				"jobs, so a short or empty page can still have a `next_cursor`.",
 			ResponseExample: `{"jobs": [{"job_id": "j_a2b3c4d5e6f7g2h3i4j5", "user_id": "u_a2b3c4d5e6f7g2h3i4j5", "status": "running",
 			"preset": "interior", "created_at": "2025-01-02T03:04:05.678Z", "updated_at": "2025-01-02T03:04:05.678Z",
@@ -143,6 +143,7 @@ type anybodysJobs struct {
 	Status resource.JobStatus `query:"status" doc:"Filter by job status."`
 	jobScope
 	Search string       `query:"search" doc:"Filter by text in the job ID, the user ID or an error message."`
+	Prefix string       `query:"prefix" doc:"Filter by the start of the job ID, of the user ID or, if it contains @, of an email address. Unlike search, this uses indexes."`
 	Cursor jobCursor    `query:"cursor" doc:"The cursor returned with the previous page."`
 	Limit  api.PageSize `query:"limit" doc:"The page size, at most 50."`
 }
@@ -208,6 +209,7 @@ func (s *Handlers) adminJobs(c *api.Call, in anybodysJobs) (out api.Paged[client
 	filter := in.filter(&wrong)
 	filter.Status = fsm.Status(in.Status)
 	wrong.Require(len(in.Search) <= maxText, "search", "is too long")
+	wrong.Require(len(in.Prefix) <= maxText, "prefix", "is too long")
 	if err := wrong.Err(); err != nil {
 		return out, err
 	}
@@ -216,8 +218,12 @@ func (s *Handlers) adminJobs(c *api.Call, in anybodysJobs) (out api.Paged[client
 		return out, err
 	}
 	var rows iter.Seq[fsm.Job]
-	last := jobCursor{byTime: in.usesIndex(v)}
+	if in.Prefix != "" && in.User == "" && !in.Cursor.byTime {
+		rows = v.JobsWithPrefix(in.Prefix, in.Cursor.position.Mark)
+	}
+	last := jobCursor{byTime: rows == nil && in.usesIndex(v)}
 	switch {
+	case rows != nil:
 	case last.byTime:
 		rows = v.FilterJobs(filter, in.Cursor.position)
 	case in.User == "":
@@ -235,7 +241,7 @@ func (s *Handlers) adminJobs(c *api.Call, in anybodysJobs) (out api.Paged[client
 			break
 		}
 		last.position = j.Position()
-		if !filter.Matches(j) || !in.matchesSearch(v, j) {
+		if !filter.Matches(j) || !v.JobHasPrefix(j, in.Prefix) || !in.matchesSearch(v, j) {
 			skipped++
 			continue
 		}

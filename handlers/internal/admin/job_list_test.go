@@ -86,6 +86,45 @@ func TestJobList_Filters(t *testing.T) {
 	h.ExpectError(fsm.ValidationFailed, h.AdminRequest("GET", "/admin/jobs?cursor=1-1_x", nil))
 }
 
+func TestJobList_Prefix(t *testing.T) {
+	h := apitest.Start(t)
+	importDailyJobs(h, 12)
+	h.Import(m{"users": []m{
+		apitest.LegacyUser("u-other", m{"email": "Ann@example.org"}), apitest.LegacyUser("u-alias", m{"rules": nil}),
+		apitest.LegacyUser("j_1-user", nil),
+	}})
+	for _, job := range [][2]string{{"a", "u-other"}, {"b", "u-alias"}, {"j_1c", "j_1-user"}, {"d", "u-other"}} {
+		h.Import(m{"jobs": []m{{
+			"job_id": job[0], "user_id": job[1], "status": "done", "preset": "seller",
+			"created_at": firstImportedJob, "finished_at": firstImportedJob,
+		}}})
+	}
+	h.Expect(200, h.AdminRequest("POST", "/admin/users/u-alias/merge", m{"into": "u-other"}))
+	for query, want := range map[string]string{
+		"prefix=j_1":              "j_1c j_1 j_10 j_11", // j_1c matches by its ID and by its user's
+		"prefix=j_11":             "j_11",
+		"prefix=u-ot":             "d a",
+		"prefix=u-o":              "d a j_0 j_1 j_2 j_3 j_4 j_5 j_6 j_7 j_8 j_9 j_10 j_11",
+		"prefix=u-o&preset=rare":  "j_0 j_3 j_6 j_9",
+		"prefix=ann@ex":           "d b a",
+		"prefix=j_1&user=u-old":   "j_1 j_10 j_11",
+		"prefix=old":              "",
+		"prefix=nobody@elsewhere": "",
+	} {
+		if got := listJobIDs(h, query); !slices.Equal(got, strings.Fields(want)) {
+			t.Errorf("%s: got %v, want %s", query, got, want)
+		}
+	}
+
+	// A prefix with too many matches to sort is applied as a filter.
+	later := laterJobs(501)
+	h.Import(m{"jobs": later[:250]})
+	h.Import(m{"jobs": later[250:]})
+	if got := listJobIDs(h, "prefix=j_&preset=seller"); !slices.Equal(got, []string{"j_1c"}) {
+		t.Errorf("with many matches: got %v, want j_1c", got)
+	}
+}
+
 func TestJobCounts_EqualSQL(t *testing.T) {
 	h := apitest.Start(t)
 	importDailyJobs(h, 12)
@@ -134,6 +173,7 @@ func TestJobList_Scale(t *testing.T) {
 		return func() {
 			for _, path := range []string{
 				"jobs?status=failed", "jobs?preset=rare", "jobs?status=running", "jobs?until=2024-05-03T00:00:00Z",
+				"jobs?prefix=j_1", "jobs?prefix=u_test_", "jobs?prefix=ann@",
 				"job-counts", "job-counts?since=2024-05-03T00:00:00Z&preset=interior",
 			} {
 				h.Expect(200, h.AdminRequest("GET", "/admin/"+path, nil))

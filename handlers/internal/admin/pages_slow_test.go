@@ -36,7 +36,7 @@ type pageRequest struct {
 	// scans marks a filter without an index. It examines up to 5,000 rows, so it grows until the
 	// table has that many.
 	scans bool
-	// buckets is how many more totals the request may read as the time buckets at the start of its
+	// buckets is how many more totals the request may read as the time buckets at an end of its
 	// period fill up: 31 in each of three tiers, for each status.
 	buckets int64
 }
@@ -49,9 +49,12 @@ var dashboardRequests = []pageRequest{
 	{page: "jobs", path: "/admin/jobs?limit=50&status=failed"},
 	{page: "jobs", path: "/admin/jobs?limit=50&status=running"},
 	{page: "jobs", path: "/admin/jobs?limit=50&preset=seller"},
-	{page: "jobs", path: "/admin/jobs?limit=50&until={6-months-ago}"},
+	{page: "jobs", path: "/admin/jobs?limit=50&until={6-months-ago}", buckets: 2 * 3 * 31},
 	{page: "jobs", path: "/admin/job-counts"},
 	{page: "jobs", path: "/admin/job-counts?preset=interior&since={6-months-ago}", buckets: 2 * 3 * 31},
+	{page: "jobs", path: "/admin/jobs?limit=50&prefix=j_0000000000000000001"},
+	{page: "jobs", path: "/admin/jobs?limit=50&prefix={start-of-user}"},
+	{page: "jobs", path: "/admin/jobs?limit=50&prefix=person0@"},
 	{page: "jobs", path: "/admin/jobs?limit=50&search=nothing", scans: true},
 	{page: "a job", path: "/admin/jobs/{job}"},
 	{page: "a job", path: "/admin/jobs/{job}/log"},
@@ -84,9 +87,11 @@ var dashboardRequests = []pageRequest{
 	{page: "configuration", path: "/admin/settings"},
 	{page: "configuration", path: "/admin/settings/versions?limit=10"},
 	{page: "storage", path: "/admin/objects"},
-	{page: "try it", path: "/admin/jobs?limit=5&search=u_test_", scans: true},
+	{page: "try it", path: "/admin/jobs?limit=5&prefix=u_test_"},
 	{page: "webhooks", path: "/admin/webhooks"},
 	{page: "audit", path: "/admin/audit?limit=50"},
+	{page: "audit", path: "/admin/audit?limit=50&action=GrantCredits"},
+	{page: "audit", path: "/admin/audit?limit=50&subject={start-of-user}"},
 	{page: "audit", path: "/admin/audit?limit=50&search=nothing", scans: true},
 }
 
@@ -201,7 +206,7 @@ func startFilled(t testing.TB, users, jobs int) filledServer {
 	snapshot.Close()
 	return filledServer{h, strings.NewReplacer(
 		"{user}", filledUserID(0), "{job}", filledJobID(jobs-1), "{yesterday}", now.AddDate(0, 0, -1).UTC().Format(time.RFC3339),
-		"{6-months-ago}", now.AddDate(0, -6, 0).UTC().Format(time.RFC3339),
+		"{start-of-user}", filledUserID(0)[:10], "{6-months-ago}", now.AddDate(0, -6, 0).UTC().Format(time.RFC3339),
 	)}
 }
 

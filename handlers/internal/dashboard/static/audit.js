@@ -1,7 +1,7 @@
 import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { t } from '/admin/words.js';
-import { actionLabel, searchTerm } from '/admin/words/audit.js';
+import { actionLabel, isAction, searchTerm } from '/admin/words/audit.js';
 import {
   Failure,
   Long,
@@ -40,14 +40,21 @@ export function subject(action, id) {
         `;
 }
 
+// matchOf selects an indexed filter for an action or the start of an ID. Other text needs a scan,
+// and so does a lowercase word, which can also be an operator's name.
+function matchOf(text = '') {
+  if (/^[ju]_\S*$/.test(text)) return { subject: text };
+  const term = searchTerm(text);
+  return isAction(term) && !/^[a-z]+$/.test(text) ? { action: term } : { search: term };
+}
+
 export function Audit() {
   const [f, set] = useFilter();
   const list = usePages(
     async (cursor) => {
-      const p = await get(
-        '/admin/audit' + query({ search: searchTerm(f.search?.trim() ?? ''), cursor, limit: 50 }),
-      );
-      return { rows: p.rows, next: p.next_cursor };
+      const match = matchOf(f.search?.trim());
+      const p = await get('/admin/audit' + query({ ...match, cursor, limit: 50 }));
+      return { rows: p.rows, next: p.next_cursor, limit: 50 };
     },
     [f.search],
   );

@@ -34,16 +34,22 @@ function periodOf(filter) {
   return { since: new Date(start * minute).toISOString() };
 }
 
+// matchOf selects an indexed filter for the start of an ID or email address. Other text needs a scan.
+function matchOf(text = '') {
+  if (/^u_[a-z0-9]{20}$/.test(text)) return { user: text };
+  return /^([ju]_|[^@\s]+@)\S*$/.test(text) ? { prefix: text } : { search: text };
+}
+
 async function loadPage(filter, cursor) {
   const text = filter.search?.trim();
   // A whole ID needs no scan, and also finds an archived job.
   if (/^j_[a-z0-9]{20}$/.test(text)) return { rows: [(await get('/admin/jobs/' + text)).job] };
-  const match = /^u_[a-z0-9]{20}$/.test(text) ? { user: text } : { search: text };
+  const match = matchOf(text);
   const { status, preset } = filter;
   const page = await get(
     '/admin/jobs' + query({ status, preset, ...periodOf(filter), ...match, cursor, limit: 50 }),
   );
-  return { rows: page.jobs, next: page.next_cursor };
+  return { rows: page.jobs, next: page.next_cursor, limit: 50 };
 }
 
 /** Jobs is the page that lists the jobs of all users. */

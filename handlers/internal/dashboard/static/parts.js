@@ -208,7 +208,8 @@ export function Table({ caption, head, rows, none, sort, order = 'desc', onSort 
 
 const farthest = 100; // empty pages that are turned: one request looks at thousands of rows, and may find none
 
-// usePages shows a list that comes page by page: load(cursor) gives {rows, next}.
+// usePages shows a list that comes page by page: load(cursor) gives {rows, next, limit}.
+// A page with a next one and fewer rows than its limit is marked as a partial search.
 // labels are the keys of the buttons' text.
 export function usePages(load, on, labels = ['newer', 'older']) {
   const [trail, set] = useState([null]);
@@ -226,6 +227,13 @@ export function usePages(load, on, labels = ['newer', 'older']) {
   const buttons =
     (next || trail.length > 1) &&
     html`
+      ${
+        next &&
+        state.value.rows.length < state.value.limit &&
+        html`
+          <p role="status">${t('search.partial').replace('{next}', t(labels[1]))}</p>
+        `
+      }
       <p class="pager">
         <button disabled=${trail.length < 2} onClick=${() => set(trail.slice(0, -1))}>
           ${t(labels[0])}

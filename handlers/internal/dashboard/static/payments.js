@@ -266,7 +266,7 @@ export function Payments({ may }) {
         '/admin/payments' +
           query({ user, provider, status, open, search, ...dates, sort, order, cursor, limit: 50 }),
       );
-      return { rows: page.payments, unread: page.unread, next: page.next_cursor };
+      return { rows: page.payments, unread: page.unread, next: page.next_cursor, limit: 50 };
     },
     [user, provider, status, search, from, to, sort, order],
     ['page.previous', 'page.next'],

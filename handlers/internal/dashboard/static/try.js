@@ -160,7 +160,7 @@ function Workbench({ preset, settings, chooser, may, job }) {
 }
 
 function RecentRuns({ job: shown, status }) {
-  const jobs = usePoll(() => get('/admin/jobs?search=u_test_&limit=5'), 0, [shown, status]).value
+  const jobs = usePoll(() => get('/admin/jobs?prefix=u_test_&limit=5'), 0, [shown, status]).value
     ?.jobs;
   if (!jobs?.length) return null;
   return html`

@@ -84,11 +84,11 @@ export function Users() {
   const anywhere = Boolean(filter.anywhere) || Boolean(text?.startsWith('@'));
   const list = usePages(
     async (cursor) => {
-      const match = { [anywhere ? 'search' : 'prefix']: text };
+      const match = { [anywhere && !text?.startsWith('u_') ? 'search' : 'prefix']: text };
       const page = await get(
         '/admin/users' + query({ plan, ...match, sort, order, cursor, limit: 50 }),
       );
-      return { rows: page.users, next: page.next_cursor };
+      return { rows: page.users, next: page.next_cursor, limit: 50 };
     },
     [plan, text, anywhere, sort, order],
     ['page.previous', 'page.next'],

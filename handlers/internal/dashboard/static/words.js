@@ -214,6 +214,8 @@ const en = {
   'series.errors': 'errors',
   'jobs.search.in': 'Job ID, user or error',
   'jobs.nomatch': 'No matches.',
+  'search.partial':
+    'This search has not read all rows yet, so there may be more matches. Select “{next}” to continue.',
   retryof: 'Retry of',
   drop: 'Delete',
   'drop.ask': 'These dead letters are deleted. They were refunded when they failed.',
@@ -456,6 +458,8 @@ const ko = {
   'series.errors': '오류',
   'jobs.search.in': '작업 ID, 사용자, 오류',
   'jobs.nomatch': '검색 결과가 없습니다.',
+  'search.partial':
+    '아직 모든 행을 검색하지 않아 결과가 더 있을 수 있습니다. 계속하려면 “{next}” 버튼을 누르세요.',
   retryof: '원래 작업:',
   drop: '삭제',
   'drop.ask': '이 데드 레터를 삭제합니다. 실패했을 때 이미 환불되었습니다.',

@@ -85,6 +85,13 @@ export function actionLabel(action) {
 }
 
 /**
+ * isAction reports whether the text is an action as the audit log stores it.
+ * @param {string} text
+ */
+export const isAction = (text) =>
+  actions.some(([stored, , , ...routes]) => stored === text || routes.includes(text));
+
+/**
  * searchTerm returns the stored action if the text is part of exactly one label and is more
  * than an English word. Otherwise it returns the text, which can match an operator or a target.
  * @param {string} text
