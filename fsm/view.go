@@ -313,7 +313,7 @@ func keyOrAll(name string) store.Key {
 
 // indexBy declares an index in which every row has one key.
 func indexBy[V any](t *store.Table[V], name string, key func(V) store.Key) *store.Index[V] {
-	return store.NewIndex(t, name, func(_ store.Key, v V) []store.Key { return []store.Key{key(v)} })
+	return store.NewIndexBy(t, name, key)
 }
 
 // anyTable is a table, whatever its rows are.

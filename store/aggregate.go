@@ -34,13 +34,13 @@ const sumsSize = 8 * len(Sums{})
 // Aggregates and indexes of one table share their names.
 func NewAggregate[V any](t *Table[V], name string, of func(V) (group Key, values Sums)) *Aggregate {
 	// The table treats a row's contribution as its one index key: the group, followed by the values.
-	index := NewIndex(t, name, func(_ Key, v V) []Key {
+	index := NewIndexBy(t, name, func(v V) Key {
 		group, values := of(v)
 		var encoded [sumsSize]byte
 		for i, value := range values {
 			binary.BigEndian.PutUint64(encoded[8*i:], uint64(value))
 		}
-		return []Key{group + Key(encoded[:])}
+		return group + Key(encoded[:])
 	})
 	index.space.aggregate = true
 	return &Aggregate{space: index.space}

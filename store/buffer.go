@@ -19,6 +19,7 @@ type buffer struct {
 	unstored []*bufferedRow
 	unsummed []*bufferedRow
 	totals   map[changedGroup]Total // changes to aggregates that are not in the overlay yet
+	keys     []Key                  // reused by Index.keysOf
 }
 
 // bufferedRow has nil for a row that does not exist.

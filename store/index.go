@@ -26,18 +26,29 @@ import (
 type Index[V any] struct {
 	table *Table[V]
 	space *space
-	keys  func(k Key, v V) []Key
+
+	// appendKeys appends the index keys of a row. It runs for every write, which reuses dst.
+	appendKeys func(dst []Key, k Key, v V) []Key
 }
 
 // NewIndex declares an index of t. keys gives the index keys of a row, none to
 // leave it out; it must be pure, and give keys of one shape. The rules for names
 // are those of NewTable.
 func NewIndex[V any](t *Table[V], name string, keys func(k Key, v V) []Key) *Index[V] {
+	return newIndex(t, name, func(dst []Key, k Key, v V) []Key { return append(dst, keys(k, v)...) })
+}
+
+// NewIndexBy is NewIndex for an index in which every row has exactly one key. It allocates less.
+func NewIndexBy[V any](t *Table[V], name string, key func(V) Key) *Index[V] {
+	return newIndex(t, name, func(dst []Key, _ Key, v V) []Key { return append(dst, key(v)) })
+}
+
+func newIndex[V any](t *Table[V], name string, appendKeys func([]Key, Key, V) []Key) *Index[V] {
 	if name == "" {
 		panic("store: an index of table " + t.name + " has no name")
 	}
-	x := &Index[V]{table: t, space: register(t.name, name), keys: keys}
-	x.space.table, x.space.derive = t.space, func(k Key, raw []byte) []Key { return keys(k, t.decode(k, raw)) }
+	x := &Index[V]{table: t, space: register(t.name, name), appendKeys: appendKeys}
+	x.space.table, x.space.derive = t.space, func(k Key, raw []byte) []Key { return appendKeys(nil, k, t.decode(k, raw)) }
 	t.indexes = append(t.indexes, x)
 	return x
 }
@@ -78,6 +89,12 @@ func (x *Index[V]) walk(r Reader, in interval, backward bool) iter.Seq2[Key, V] 
 	return func(yield func(Key, V) bool) {
 		scanIndex(r, x.space, in, backward, func(k Key, raw []byte) bool { return yield(k, x.table.decode(k, raw)) })
 	}
+}
+
+// keysOf returns the index keys of a row. They are valid until the transaction's next call.
+func (x *Index[V]) keysOf(tx *Tx, k Key, v *V) []Key {
+	tx.buffer.keys = x.appendKeys(tx.buffer.keys[:0], k, *v)
+	return tx.buffer.keys
 }
 
 var errOrphan = errors.New("index entry refers to a missing record")
@@ -130,7 +147,21 @@ func position(indexKey, primary Key) Key {
 	return pos
 }
 
-func primarySize(k Key) []byte { return binary.AppendUvarint(nil, uint64(len(k))) }
+// primarySize returns the value of an index entry. Callers must not change it.
+func primarySize(k Key) []byte {
+	if len(k) < len(shortSizes) {
+		return shortSizes[len(k)]
+	}
+	return binary.AppendUvarint(nil, uint64(len(k)))
+}
+
+// shortSizes holds the common results of primarySize, which all index entries share.
+var shortSizes = func() (sizes [128][]byte) {
+	for n := range sizes {
+		sizes[n] = slices.Clip(binary.AppendUvarint(nil, uint64(n)))
+	}
+	return sizes
+}()
 
 func eachIn(b *bolt.Bucket, space string, fn func(k, v []byte)) {
 	c := b.Cursor()

@@ -295,8 +295,8 @@ func TestTable_RefusesNames(t *testing.T) {
 	for _, name := range []string{"counters", "", "a b", "a/b", "a\x00b"} {
 		panics(t, func() { NewTable[int](name) })
 	}
-	panics(t, func() { NewIndex(tasks, "group", byGroup.keys) })
-	panics(t, func() { NewIndex(tasks, "", byGroup.keys) })
+	panics(t, func() { newIndex(tasks, "group", byGroup.appendKeys) })
+	panics(t, func() { newIndex(tasks, "", byGroup.appendKeys) })
 }
 
 func panics(t testing.TB, fn func()) {

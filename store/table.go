@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 	"sync"
 	"unsafe"
 )
@@ -54,8 +55,9 @@ func (t *Table[V]) Put(tx *Tx, k Key, v V) {
 		t.enter(tx, k, &v)
 	} else {
 		for i, from := range t.indexKeys(row) {
-			row.indexKeys[i] = t.indexes[i].keys(k, v)
-			tx.moved(t.indexes[i].space, k, from, row.indexKeys[i])
+			to := t.indexes[i].keysOf(tx, k, &v)
+			tx.moved(t.indexes[i].space, k, from, to)
+			row.indexKeys[i] = append(from[:0], to...)
 		}
 	}
 	tx.write(row, raw)
@@ -64,7 +66,7 @@ func (t *Table[V]) Put(tx *Tx, k Key, v V) {
 // enter puts a new row into the indexes.
 func (t *Table[V]) enter(tx *Tx, k Key, v *V) {
 	for _, x := range t.indexes {
-		tx.moved(x.space, k, nil, x.keys(k, *v))
+		tx.moved(x.space, k, nil, x.keysOf(tx, k, v))
 	}
 }
 
@@ -73,8 +75,11 @@ func (t *Table[V]) indexKeys(row *bufferedRow) [][]Key {
 	if row.indexKeys == nil && len(t.indexes) > 0 {
 		v := t.decode(row.key, row.val)
 		row.indexKeys = make([][]Key, len(t.indexes))
+		all := make([]Key, 0, len(t.indexes))
 		for i, x := range t.indexes {
-			row.indexKeys[i] = x.keys(row.key, v)
+			first := len(all)
+			all = x.appendKeys(all, row.key, v)
+			row.indexKeys[i] = slices.Clip(all[first:])
 		}
 	}
 	return row.indexKeys
