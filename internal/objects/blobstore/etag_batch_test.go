@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/md5"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"sync"
@@ -85,4 +86,36 @@ func TestETagBatch_ALateUploadStartsANewBatch(t *testing.T) {
 	var batcher etagBatcher
 	waitingUploads(t, &batcher, minBatch)[minBatch-1].check(t)
 	waitingUploads(t, &batcher, 1)[0].check(t)
+}
+
+func TestETagBatch_PutRecordsTheMD5OfEachUpload(t *testing.T) {
+	t.Parallel()
+	store := startPaced(t, 1, Pace{}, nil)[0].store
+	// These uploads keep the store busy and a batch open. The first Put to join makes it
+	// large enough for the lanes.
+	waiting := waitingUploads(t, &store.etags, 2*(minBatch-1))
+	noise := make([]byte, 2*laneLeast)
+	rand.NewChaCha8([32]byte{1}).Read(noise)
+	var puts sync.WaitGroup
+	for i := range minBatch {
+		puts.Go(func() {
+			key, body := fmt.Sprint("photo-", i), noise[i:][:laneLeast+i*20_011]
+			in := PutRequest{Bucket: "photos", Key: key, Body: bytes.NewReader(body), Size: int64(len(body))}
+			if _, err := store.Put(t.Context(), in); err != nil {
+				t.Error(err)
+				return
+			}
+			recorded, err := store.Head(t.Context(), "photos", key)
+			if want := md5.Sum(body); err != nil || !bytes.Equal(recorded.MD5, want[:]) {
+				t.Errorf("%s: MD5 %x, %v; want %x", key, recorded.MD5, err, want)
+			}
+		})
+	}
+	puts.Wait()
+	if batch := waiting[len(waiting)-1].etag.batch; len(batch.uploads) < minBatch {
+		t.Errorf("the batch has %d uploads, want at least %d", len(batch.uploads), minBatch)
+	}
+	if store.etags.active != len(waiting) {
+		t.Errorf("%d uploads count as active, want %d", store.etags.active, len(waiting))
+	}
 }
