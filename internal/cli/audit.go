@@ -6,8 +6,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/akfldk1028/stoker/client"
@@ -30,7 +28,7 @@ func (*auditCommand) Help() string {
 // auditChoice chooses rows.
 type auditChoice struct {
 	operatorFlags
-	Since string `metavar:"DURATION|TIME" help:"Include only entries since this time, such as 24h or 2026-01-02T15:04:05Z."`
+	Since string `metavar:"TIME" help:"Include only entries since this time: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
 	Who   string `metavar:"NAME" help:"Include only entries of the token with this name."`
 }
 
@@ -53,26 +51,9 @@ const followEvery = 2 * time.Second
 func (c auditChoice) query(now time.Time) (q client.AuditQuery, err error) {
 	q.Who = c.Who
 	if c.Since != "" {
-		q.Since, err = sinceOf(c.Since, now)
+		q.Since, err = parseTimeFlag("--since", c.Since, now)
 	}
 	return q, err
-}
-
-// sinceOf reads a --since.
-func sinceOf(text string, now time.Time) (time.Time, error) {
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago), nil
-	}
-	if number, is := strings.CutSuffix(text, "d"); is {
-		if days, err := strconv.ParseUint(number, 10, 16); err == nil {
-			return now.AddDate(0, 0, -int(days)), nil
-		}
-	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return at, fmt.Errorf("--since %q: must be a duration such as 24h or 7d, or a time such as 2026-01-02T15:04:05Z", text)
-	}
-	return at, nil
 }
 
 // Run shows the newest rows, or follows.

@@ -39,8 +39,8 @@ type paymentsList struct {
 	Provider string `help:"Filter by provider: stripe or revenuecat."`
 	Status   string `help:"Filter by status: open, credited, refunded, disputed or dismissed."`
 	Search   string `metavar:"TEXT" help:"Filter by the start of the payment ID, subscription ID, user ID or email address."`
-	Since    string `metavar:"TIME" help:"List payments from this time on: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
-	Until    string `metavar:"TIME" help:"List payments before this time, in the same formats as --since."`
+	Since    string `metavar:"TIME" help:"List payments received at or after this time: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
+	Until    string `metavar:"TIME" help:"List payments received before this time, in the same formats as --since."`
 	Sort     string `metavar:"COLUMN" help:"Sort by created_at (the default) or amount."`
 	Order    string `help:"Sort order: asc or desc (the default)."`
 }
@@ -57,7 +57,7 @@ type paymentsMend struct {
 
 type paymentsReconcile struct {
 	viewFlags
-	Since string `default:"7d" help:"How far back to check. Stripe keeps events for 30 days."`
+	Since string `default:"7d" metavar:"TIME" help:"How far back to check: an age such as 24h, a local date such as 2026-01-02, or an RFC 3339 time. Stripe keeps events for 30 days."`
 
 	Provider string `enum:"all,stripe,revenuecat" default:"all" help:"Provider to check: stripe, revenuecat, or all that have an API key."`
 	User     string `complete:"user" help:"Check only this user's RevenueCat purchases."`
@@ -116,7 +116,7 @@ func (c *paymentsDismiss) Run(s *session) error {
 
 // Run reconciles with each provider that has an API key.
 func (c *paymentsReconcile) Run(s *session) error {
-	since, err := sinceOf(c.Since, s.now())
+	since, err := parseTimeFlag("--since", c.Since, s.now())
 	if err != nil {
 		return err
 	}
