@@ -63,6 +63,7 @@ type indexBuild struct {
 // step does the work of one transaction, which reads or deletes at most budget rows of the missing
 // indexes. It drops stale indexes whole, because an older version would build on their remains.
 func (x *indexBuild) step(b *bolt.Bucket, budget int) error {
+	b.FillPercent = flushFill
 	for _, name := range x.stale {
 		if err := dropIndex(b, name); err != nil {
 			return err
