@@ -30,18 +30,42 @@ type Param struct {
 	Surcharge map[string]int64 `toml:"surcharge" json:"surcharge,omitempty"`
 }
 
-// UnmarshalJSON decodes the numbers in Choices and Default as float64. An integer that would lose
-// digits, such as a 64-bit seed, becomes a [json.Number] instead.
-func (p *Param) UnmarshalJSON(text []byte) error {
-	type plain Param
+// decodeData decodes the data of a response. The numbers in a Param's Choices and Default become
+// float64, but an integer that would lose digits, such as a 64-bit seed, becomes a [json.Number].
+//
+// This is not a method of Param, because a struct that embeds Param would inherit it.
+func decodeData(text []byte, out any) error {
+	var restoreFloats func()
+	switch v := out.(type) {
+	case *Preset:
+		restoreFloats = func() { restoreParamFloats(v.Params) }
+	case *SettingsVersion:
+		restoreFloats = func() { restoreSettingsFloats(v.Settings) }
+	case *SettingsCheck:
+		restoreFloats = func() { restoreSettingsFloats(v.Before, v.After) }
+	default:
+		return json.Unmarshal(text, out)
+	}
+	defer restoreFloats()
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
-	if err := decoder.Decode((*plain)(p)); err != nil {
-		return err
+	return decoder.Decode(out)
+}
+
+func restoreSettingsFloats(all ...Settings) {
+	for _, settings := range all {
+		for _, preset := range settings.Presets {
+			restoreParamFloats(preset.Params)
+		}
 	}
-	floatsWhereExact(p.Choices)
-	p.Default = floatsWhereExact(p.Default)
-	return nil
+}
+
+func restoreParamFloats(params map[string]Param) {
+	for name, p := range params {
+		floatsWhereExact(p.Choices)
+		p.Default = floatsWhereExact(p.Default)
+		params[name] = p
+	}
 }
 
 // floatsWhereExact converts the numbers in a decoded value. It changes slices and maps in place.

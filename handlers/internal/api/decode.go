@@ -17,7 +17,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/valyala/fasthttp"
 
-	"github.com/akfldk1028/stoker/client"
 	"github.com/akfldk1028/stoker/fsm"
 )
 
@@ -228,17 +227,7 @@ type shapeError struct{ reason string }
 func (e *shapeError) Error() string { return e.reason }
 
 // numbers holds the rules for numbers in a request body.
-var numbers = json.WithUnmarshalers(json.JoinUnmarshalers(
-	wholeOf[int](), wholeOf[int64](), wholeOf[uint64](),
-	json.UnmarshalFromFunc(decodeParam), json.UnmarshalFromFunc(decodeVerbatim),
-))
-
-// decodeParam bypasses [client.Param.UnmarshalJSON], which neither rejects unknown members nor
-// reports the field of an error.
-func decodeParam(d *jsontext.Decoder, p *client.Param) error {
-	type plain client.Param
-	return json.UnmarshalDecode(d, (*plain)(p))
-}
+var numbers = json.WithUnmarshalers(json.JoinUnmarshalers(wholeOf[int](), wholeOf[int64](), wholeOf[uint64](), json.UnmarshalFromFunc(decodeVerbatim)))
 
 // decodeVerbatim keeps an untyped value, such as a parameter's default, as JSON text. A float64
 // would round an integer above 2^53.

@@ -2,6 +2,9 @@ package appfile
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -27,11 +30,19 @@ func TestJobShapes_SurviveDeployAndPull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var pulled client.Settings
-	if err := json.Unmarshal(wire, &pulled); err != nil {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"data": {"settings": %s}}`, wire)
+	}))
+	defer node.Close()
+	api, err := client.New(client.Cluster{Endpoints: []string{node.URL}, AdminToken: "token"})
+	if err != nil {
 		t.Fatal(err)
 	}
-	text := Write(pulled)
+	pulled, err := api.Operator().Settings(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := Write(pulled.Settings)
 	for _, line := range lines {
 		if !strings.Contains(text, line) {
 			t.Errorf("the pulled file lacks %s", line)
