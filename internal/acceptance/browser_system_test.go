@@ -26,6 +26,13 @@ func TestBrowser_SystemPages(t *testing.T) {
 	b.checkSQLConsole(u)
 	b.checkAuditLabels(c)
 
+	b.do("lose the connection", chromedp.Evaluate[chromedp.Void](`window.realFetch = fetch; window.fetch = () => Promise.reject(new Error()); 0`))
+	b.setsField("input[name=search]", "offline")
+	b.sees("This node is not responding")
+	b.do("reconnect", chromedp.Evaluate[chromedp.Void](`window.fetch = realFetch; 0`))
+	b.setsField("input[name=search]", "")
+	b.awaitScript("the page keeps its order after the error", `document.querySelector('main:not(:has(.failure)) > h1:first-child')`)
+
 	b.clickOn(`header a[href="#/overview"]`)
 	b.sees("Commit latency")
 	b.awaitScript("the header stays above a page that has no tabs",
