@@ -88,6 +88,19 @@ func TestSignInWith_Merges(t *testing.T) {
 	}
 }
 
+// A link would return an ordinary token, which outlasts the operator's.
+func TestSignInWith_RejectsATestUserToken(t *testing.T) {
+	h := apitest.Start(t)
+	signIn := provider(h)
+	issued := h.Expect(200, h.AdminRequest("POST", "/admin/test-users", m{"plan": "pro", "credits": 3})).Data
+	token := issued["token"].(string)
+	h.ExpectError(fsm.Forbidden, signIn("ann", token))
+	if ann := h.Expect(200, signIn("ann", "")); ann.Data["is_new"] != true {
+		t.Errorf("the rejected request has linked the identity: %s", ann.Body)
+	}
+	h.ExpectError(fsm.Forbidden, signIn("ann", token)) // now it would be a merge
+}
+
 func TestLinks(t *testing.T) {
 	h := apitest.Start(t)
 	signIn := provider(h)
