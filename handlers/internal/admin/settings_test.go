@@ -248,6 +248,15 @@ func TestSettings_ParamsKeepLargeIntegers(t *testing.T) {
 			t.Errorf("%s: want an error for %s, got %s", param, field, a.Body)
 		}
 	}
+	check := func(param string) apitest.Request {
+		request := deploy(param)
+		request.Path += "/check"
+		return request
+	}
+	// As float64, this min rounds up and this max rounds down.
+	h.Expect(200, check(`{"type": "number", "min": 9007199254740995, "default": 9007199254740995}`))
+	h.Expect(200, check(`{"type": "number", "max": 9007199254740993, "choices": [1, 9007199254740993]}`))
+	h.ExpectError(fsm.ValidationFailed, check(`{"type": "number", "max": 9007199254740993, "default": 9007199254740995}`))
 	h.Expect(200, deploy(`{"type": "number", "choices": [1.0, 18446744073709551615], "default": 18446744073709551615}`))
 	body := string(h.Expect(200, h.AdminRequest("GET", "/admin/settings", nil)).Body)
 	if !strings.Contains(body, `"choices":[1,18446744073709551615],"default":18446744073709551615`) {
