@@ -55,6 +55,17 @@ func TestBrowser_Large(t *testing.T) {
 			t.Errorf("page %q did not listen for %s, at most %s", page.path, longest, taskLimit)
 		}
 	}
+
+	// Both searches match only the newest imported job. Without "j_", the text needs a scan.
+	const partialNotice = "This search has not read all rows yet"
+	newest := fmt.Sprintf("large%013d", largeJobs-1)
+	b.visits("jobs?search=" + newest)
+	b.sees("j_" + newest)
+	b.sees(partialNotice)
+	b.visits("jobs?search=j_" + newest)
+	b.awaitScript("an indexed search is complete", fmt.Sprintf(
+		`((text) => text.includes(%q) && !text.includes(%q))(document.querySelector('main').innerText)`, "j_"+newest, partialNotice))
+
 	b.visits("workers")
 	b.sees("50 of 1000")
 	b.typeInto(".filters input", "w-0777")
