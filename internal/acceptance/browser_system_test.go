@@ -24,7 +24,7 @@ func TestBrowser_SystemPages(t *testing.T) {
 
 	b.checkStoragePage(c)
 	b.checkSQLConsole(u)
-	b.checkAuditLabels(c)
+	b.checkAuditLabels(c, u)
 
 	b.do("lose the connection", chromedp.Evaluate[chromedp.Void](`window.realFetch = fetch; window.fetch = () => Promise.reject(new Error()); 0`))
 	b.setsField("input[name=search]", "offline")
@@ -121,7 +121,7 @@ func (b *browser) checkSQLConsole(u *user) {
 	b.awaitScript("a recent statement returns to the editor", `document.querySelector('textarea').value === 'DELETE FROM users'`)
 }
 
-func (b *browser) checkAuditLabels(c *cluster) {
+func (b *browser) checkAuditLabels(c *cluster, u *user) {
 	c.told(b.t, "value", "secret", "put", "example")
 	b.visits("audit")
 	b.sees("Set secret")
@@ -129,4 +129,11 @@ func (b *browser) checkAuditLabels(c *cluster) {
 	b.visits("audit?search=" + url.QueryEscape("et secr"))
 	b.awaitScript("a label finds its action",
 		`[...document.querySelectorAll('td[data-label=Action]')].map((cell) => cell.innerText).join() === 'Set secret'`)
+
+	c.told(b.t, "", "user", "grant", u.id, "1", "--reason", "refund for j_lost")
+	b.visits("audit?search=j_lost")
+	b.sees("No matches.")
+	b.clickOn("input[name=anywhere]")
+	b.sees("refund for j_lost")
+	b.clickOn("input[name=anywhere]")
 }

@@ -2,6 +2,7 @@ import { html } from '/admin/lib/preact-htm.js';
 import { get } from '/admin/api.js';
 import { t } from '/admin/words.js';
 import { actionLabel, isAction, searchTerm } from '/admin/words/audit.js';
+import '/admin/words/users.js';
 import {
   Failure,
   Long,
@@ -52,15 +53,26 @@ export function Audit() {
   const [f, set] = useFilter();
   const list = usePages(
     async (cursor) => {
-      const match = matchOf(f.search?.trim());
+      const text = f.search?.trim() ?? '';
+      const match = f.anywhere ? { search: searchTerm(text) } : matchOf(text);
       const p = await get('/admin/audit' + query({ ...match, cursor, limit: 50 }));
       return { rows: p.rows, next: p.next_cursor, limit: 50 };
     },
-    [f.search],
+    [f.search, f.anywhere],
   );
   return html`
     <h1>${t('audit')}</h1>
-    <${Search} hint=${t('audit.search')} f=${f} set=${set} />
+    <${Search} hint=${t('audit.search')} f=${f} set=${set}>
+      <label class="toggle">
+        <input
+          type="checkbox"
+          name="anywhere"
+          checked=${Boolean(f.anywhere)}
+          onChange=${(event) => set({ anywhere: event.target.checked ? 'true' : '' })}
+        />
+        ${t('users.anywhere')}
+      </label>
+    <//>
     <${Failure} error=${list.error} />
     <${Table}
       caption=${t('audit')}
