@@ -162,7 +162,6 @@ function App() {
     `;
   const Page = (at.id && at.page.Detail) || at.page.View;
   const may = { operate: who.scope !== 'read', admin: who.scope === 'admin' };
-  // Without the div, Preact moves the header below main when PageTabs stops rendering an element.
   return html`
     <a
       class="skip"
@@ -174,24 +173,22 @@ function App() {
     >
       ${t('skip')}
     </a>
-    <div>
-      <header>
-        <strong>
-          <img src="/admin/icon.svg" alt="" />
-          Stoker
-        </strong>
-        <${GroupTabs} page=${at.page} problems=${status.value?.problems || []} />
-        ${speak}
-        <button
-          onClick=${() => change('DELETE', '/admin/session').then(() => setWho(null), setStays)}
-        >
-          ${t('logout')}
-          <span class="wide">${' '}(${who.name})</span>
-        </button>
-      </header>
-      <${PageTabs} page=${at.page} />
-      <${Failure} error=${stays} />
-    </div>
+    <header>
+      <strong>
+        <img src="/admin/icon.svg" alt="" />
+        Stoker
+      </strong>
+      <${GroupTabs} page=${at.page} problems=${status.value?.problems || []} />
+      ${speak}
+      <button
+        onClick=${() => change('DELETE', '/admin/session').then(() => setWho(null), setStays)}
+      >
+        ${t('logout')}
+        <span class="wide">${' '}(${who.name})</span>
+      </button>
+    </header>
+    <${PageTabs} page=${at.page} />
+    <${Failure} error=${stays} />
     <main id="main" tabindex="-1" key=${at.page.name + at.id}>
       ${
         who.scope === 'read' &&

@@ -49,28 +49,23 @@ export function useFilter() {
   ];
 }
 
-// Failure keeps a hidden element while there is no error. If it removed the element, Preact would
-// move the elements after it to the top of the page.
 export const Failure = ({ error }) =>
-  !error
-    ? html`
-        <p hidden></p>
-      `
-    : html`
-        <p class="failure" role="alert">
-          ${error.message}${(error.fields || []).map(
-            (f) => html`
-              ${' '}
-              <span>${f.field}: ${f.reason}.</span>
-            `,
-          )}${(error.elsewhere || []).map(
-            (url) => html`
-              ${' '}
-              <a href=${url}>${new URL(url).host}</a>
-            `,
-          )}
-        </p>
-      `;
+  error &&
+  html`
+    <p class="failure" role="alert">
+      ${error.message}${(error.fields || []).map(
+        (f) => html`
+          ${' '}
+          <span>${f.field}: ${f.reason}.</span>
+        `,
+      )}${(error.elsewhere || []).map(
+        (url) => html`
+          ${' '}
+          <a href=${url}>${new URL(url).host}</a>
+        `,
+      )}
+    </p>
+  `;
 
 export const Badge = ({ of }) => html`
   <span class="badge ${String(of).toLowerCase()}">${t('status.' + of, of)}</span>

@@ -153,8 +153,6 @@ export function Storage({ status: { value: status, error } }) {
       }
     `;
   const problems = status.problems.filter(isAboutStorage);
-  // Without the section, Preact misplaces the elements after Backups if its last element and the
-  // problems disappear in the same render.
   return html`
     ${title}
     ${
