@@ -283,7 +283,7 @@ func (c *Client) answer(ctx context.Context, node *url.URL, e encoded, out any) 
 	if err := json.Unmarshal(text, &envelope); err != nil {
 		return nil, false, errFinal{fmt.Errorf("%s: HTTP %d without a JSON envelope; is this a Stoker node? %w", node.Host, res.StatusCode, err)}
 	}
-	if err := decodeData(envelope.Data, out); err != nil {
+	if err := json.Unmarshal(envelope.Data, out); err != nil {
 		return nil, false, errFinal{fmt.Errorf("%s: cannot decode the response data into %T: %w", node.Host, out, err)}
 	}
 	return res.Header, true, nil

@@ -1,12 +1,5 @@
 package client
 
-import (
-	"bytes"
-	"encoding/json"
-	"strconv"
-	"strings"
-)
-
 // Param declares one parameter of a preset.
 type Param struct {
 	// One of string, integer, number, boolean or json.
@@ -28,65 +21,6 @@ type Param struct {
 	// Extra credits per item, by value. A string is its own key. Other values are written as in
 	// JSON, such as "4" or "true".
 	Surcharge map[string]int64 `toml:"surcharge" json:"surcharge,omitempty"`
-}
-
-// decodeData decodes the data of a response. The numbers in a Param's Choices and Default become
-// float64, but an integer that would lose digits, such as a 64-bit seed, becomes a [json.Number].
-//
-// This is not a method of Param, because a struct that embeds Param would inherit it.
-func decodeData(text []byte, out any) error {
-	var restoreFloats func()
-	switch v := out.(type) {
-	case *Preset:
-		restoreFloats = func() { restoreParamFloats(v.Params) }
-	case *SettingsVersion:
-		restoreFloats = func() { restoreSettingsFloats(v.Settings) }
-	case *SettingsCheck:
-		restoreFloats = func() { restoreSettingsFloats(v.Before, v.After) }
-	default:
-		return json.Unmarshal(text, out)
-	}
-	defer restoreFloats()
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	return decoder.Decode(out)
-}
-
-func restoreSettingsFloats(all ...Settings) {
-	for _, settings := range all {
-		for _, preset := range settings.Presets {
-			restoreParamFloats(preset.Params)
-		}
-	}
-}
-
-func restoreParamFloats(params map[string]Param) {
-	for name, p := range params {
-		floatsWhereExact(p.Choices)
-		p.Default = floatsWhereExact(p.Default)
-		params[name] = p
-	}
-}
-
-// floatsWhereExact converts the numbers in a decoded value. It changes slices and maps in place.
-func floatsWhereExact(value any) any {
-	switch v := value.(type) {
-	case json.Number:
-		number, err := v.Float64()
-		isInteger := !strings.ContainsAny(v.String(), ".eE")
-		if err == nil && (!isInteger || strconv.FormatFloat(number, 'f', -1, 64) == v.String()) {
-			return number
-		}
-	case []any:
-		for i, element := range v {
-			v[i] = floatsWhereExact(element)
-		}
-	case map[string]any:
-		for name, member := range v {
-			v[name] = floatsWhereExact(member)
-		}
-	}
-	return value
 }
 
 // The values of [PresetInput.Per].

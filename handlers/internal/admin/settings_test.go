@@ -1,7 +1,6 @@
 package admin_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"strings"
@@ -229,37 +228,5 @@ func TestSettings_NoPrefixesAreAnEmptyList(t *testing.T) {
 	retention := apitest.Start(t).Settings()["retention"].(map[string]any)
 	if list, ok := retention["prefixes"].([]any); !ok || len(list) > 0 || retention["inputs"] == nil {
 		t.Errorf("retention is %v", retention)
-	}
-}
-
-func TestSettings_ParamsKeepLargeIntegers(t *testing.T) {
-	h := apitest.Start(t)
-	deploy := func(param string) apitest.Request {
-		settings := h.Settings()
-		settings["presets"].(map[string]any)["interior"].(map[string]any)["params"] = m{"seed": json.RawMessage(param)}
-		return h.AdminRequest("POST", "/admin/settings", m{"settings": settings, "base": 1})
-	}
-	for param, field := range map[string]string{
-		`{"type": "number", "defualt": 1}`:     "params.seed.defualt",
-		`{"type": "number", "choices": 1}`:     "params.seed.choices",
-		`{"type": "number", "max_length": ""}`: "params.seed.max_length",
-	} {
-		if a := h.ExpectError(fsm.ValidationFailed, deploy(param)); !strings.Contains(string(a.Body), field) {
-			t.Errorf("%s: want an error for %s, got %s", param, field, a.Body)
-		}
-	}
-	check := func(param string) apitest.Request {
-		request := deploy(param)
-		request.Path += "/check"
-		return request
-	}
-	// As float64, this min rounds up and this max rounds down.
-	h.Expect(200, check(`{"type": "number", "min": 9007199254740995, "default": 9007199254740995}`))
-	h.Expect(200, check(`{"type": "number", "max": 9007199254740993, "choices": [1, 9007199254740993]}`))
-	h.ExpectError(fsm.ValidationFailed, check(`{"type": "number", "max": 9007199254740993, "default": 9007199254740995}`))
-	h.Expect(200, deploy(`{"type": "number", "choices": [1.0, 18446744073709551615], "default": 18446744073709551615}`))
-	body := string(h.Expect(200, h.AdminRequest("GET", "/admin/settings", nil)).Body)
-	if !strings.Contains(body, `"choices":[1,18446744073709551615],"default":18446744073709551615`) {
-		t.Errorf("the numbers have changed: %s", body)
 	}
 }

@@ -160,7 +160,7 @@ func (c *Call) decode(into any, how ...json.Options) error {
 	if len(c.Body) == 0 {
 		return nil
 	}
-	err := json.Unmarshal(c.Body, into, append(how, numbers)...)
+	err := json.Unmarshal(c.Body, into, append(how, wholes)...)
 	var syntax *jsontext.SyntacticError
 	var meaning *json.SemanticError
 	switch {
@@ -226,21 +226,10 @@ type shapeError struct{ reason string }
 
 func (e *shapeError) Error() string { return e.reason }
 
-// numbers holds the rules for numbers in a request body.
-var numbers = json.WithUnmarshalers(json.JoinUnmarshalers(wholeOf[int](), wholeOf[int64](), wholeOf[uint64](), json.UnmarshalFromFunc(decodeVerbatim)))
+// wholes takes whole numbers however they are written: JSON has one kind of number, and 1e9 and 3.0 are what some clients write for
+// theirs. null is as good as left out.
+var wholes = json.WithUnmarshalers(json.JoinUnmarshalers(wholeOf[int](), wholeOf[int64](), wholeOf[uint64]()))
 
-// decodeVerbatim keeps an untyped value, such as a parameter's default, as JSON text. A float64
-// would round an integer above 2^53.
-func decodeVerbatim(d *jsontext.Decoder, value *any) error {
-	text, err := d.ReadValue()
-	if err == nil && text.Kind() != 'n' {
-		*value = text.Clone()
-	}
-	return err
-}
-
-// wholeOf accepts an integer in any notation, because some clients write 1e9 or 3.0. It treats null
-// as absent.
 func wholeOf[N int | int64 | uint64]() *json.Unmarshalers {
 	return json.UnmarshalFromFunc(func(d *jsontext.Decoder, n *N) error {
 		v, err := d.ReadValue()

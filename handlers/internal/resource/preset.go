@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"math/big"
 	"strconv"
 
 	"github.com/go-json-experiment/json"
@@ -73,14 +72,6 @@ func ParamFromWire(p client.Param, at string, errs *api.FieldErrors) fsm.Param {
 		Choices: api.MapSlice(p.Choices, encode), Default: encode(p.Default),
 		Min: encode(p.Min), Max: encode(p.Max),
 	}
-	for _, value := range append([]string{out.Default}, out.Choices...) {
-		if compareRounded(value, out.Min) < 0 {
-			out.Min = value
-		}
-		if compareRounded(value, out.Max) > 0 {
-			out.Max = value
-		}
-	}
 	for _, key := range api.SortedKeys(p.Surcharge) {
 		if out.Surcharge == nil {
 			out.Surcharge = map[string]int64{}
@@ -94,19 +85,6 @@ func ParamFromWire(p client.Param, at string, errs *api.FieldErrors) fsm.Param {
 		out.Surcharge[value] = p.Surcharge[key]
 	}
 	return out
-}
-
-// compareRounded compares a value with a bound exactly if both round to the same float64, and
-// returns 0 otherwise. A bound arrives as a float64, so rounding can move it past a default or a
-// choice that was written with the same digits.
-func compareRounded(value, bound string) int {
-	roundedValue, roundedBound := boundToWire(value), boundToWire(bound)
-	if roundedValue == nil || roundedBound == nil || *roundedValue != *roundedBound {
-		return 0
-	}
-	exactValue, _ := new(big.Rat).SetString(value) // both are canonical JSON numbers
-	exactBound, _ := new(big.Rat).SetString(bound)
-	return exactValue.Cmp(exactBound)
 }
 
 // ComposeChoice converts a canonical JSON string to Unicode NFC, and returns other values unchanged.
