@@ -24,6 +24,10 @@ func TestBrowser_SystemPages(t *testing.T) {
 
 	b.checkStoragePage(c)
 	b.checkSQLConsole(u)
+	b.clickOn("header > button:last-of-type") // Log out
+	b.typeInto("input[name=token]", c.operator.AdminToken+"\r")
+	b.awaitScript("logging out clears the statements",
+		`document.querySelector('textarea')?.value.startsWith('SELECT') && !document.querySelector('.recent')`)
 	b.checkAuditLabels(c, u)
 
 	b.do("lose the connection", chromedp.Evaluate[chromedp.Void](`window.realFetch = fetch; window.fetch = () => Promise.reject(new Error()); 0`))

@@ -109,6 +109,10 @@ function App() {
     setStays(null);
     setWho(s);
   };
+  const leave = () => {
+    dispatchEvent(new Event('logout')); // pages forget what the next person should not see
+    setWho(null);
+  };
   useEffect(() => {
     get('/admin/session').then(enter, () => {
       session(null, () => {});
@@ -180,9 +184,7 @@ function App() {
       </strong>
       <${GroupTabs} page=${at.page} problems=${status.value?.problems || []} />
       ${speak}
-      <button
-        onClick=${() => change('DELETE', '/admin/session').then(() => setWho(null), setStays)}
-      >
+      <button onClick=${() => change('DELETE', '/admin/session').then(leave, setStays)}>
         ${t('logout')}
         <span class="wide">${' '}(${who.name})</span>
       </button>

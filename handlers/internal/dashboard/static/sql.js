@@ -25,6 +25,10 @@ const examples = {
 // Statements survive a visit to another page. They are not stored, because they can contain user data.
 let lastStatement = examples.status;
 let recent = []; // newest first
+addEventListener('logout', () => {
+  lastStatement = examples.status;
+  recent = [];
+});
 
 function cell(value) {
   if (value === null)
