@@ -22,8 +22,8 @@
 // the recorded SHA-256, and TLS authenticates the bytes in between. Without a stream, for example to
 // a member of an older version, the copy uses HTTP/2 and the receiver verifies the SHA-256.
 //
-// The ETag is an MD5, which costs more CPU time than any other step for a large image. A busy node
-// computes those of several uploads together while they wait for their copies ([etagBatcher]).
+// The ETag is an MD5, which costs more CPU time than any other step for a large image. A node
+// computes those of concurrent uploads together while they wait for their copies ([etagBatcher]).
 //
 // # Files
 //
@@ -160,6 +160,7 @@
 //     a new image would then read from the disk, whose bandwidth is usually scarcer.
 //   - sync directories in groups: omitting the sync entirely saves only 7 % of the CPU time of a job
 //     with 300 kB photos, and concurrent uploads rarely share a directory.
+//   - wait for a fuller batch of ETags: it delays uploads, and saved no CPU time.
 //   - check an upload's permission without asking the leader: it saves under 5 %, and a rejection
 //     would more often come only after the body.
 //   - append small blobs to shared segment files: repair, scrubbing, backup and collection all rely

@@ -19,21 +19,8 @@ const (
 // rarely arrive that way. But on a busy node, several complete uploads wait for their copies. The
 // first of them that needs its ETag computes those of all, from the page cache.
 type etagBatcher struct {
-	mu     sync.Mutex
-	active int        // uploads in progress whose size allows batching
-	open   *etagBatch // the batch that the next upload joins
-}
-
-// pendingETag is the ETag of an upload in progress: call copy, then wait, and close in any case.
-type pendingETag struct {
-	batcher *etagBatcher // nil if the size does not allow batching
-	batched bool
-	size    int64
-
-	batch *etagBatch
-	body  *io.SectionReader
-	sum   []byte
-	err   error
+	mu   sync.Mutex
+	open *etagBatch // the batch that the next upload joins
 }
 
 type etagBatch struct {
@@ -41,50 +28,36 @@ type etagBatch struct {
 	once    sync.Once
 }
 
-// begin registers an upload. On a node that is not busy, it is hashed while it arrives, which is
-// faster.
-func (b *etagBatcher) begin(size int64) *pendingETag {
+// pendingETag is the ETag of a complete body.
+type pendingETag struct {
+	batch *etagBatch // nil if the body was hashed while it arrived
+	body  *io.SectionReader
+	sum   []byte
+	err   error
+}
+
+// copy writes a whole body to a draft, which must stay open until wait has returned.
+func (b *etagBatcher) copy(w *Draft, body io.Reader, size int64) (*pendingETag, error) {
 	if size < laneLeast || size > maxBatchedSize {
-		return &pendingETag{size: size}
+		sum, err := copyWithETag(w, body, size)
+		return &pendingETag{sum: sum}, err
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.active++
-	return &pendingETag{batcher: b, batched: b.active >= minBatch, size: size}
-}
-
-func (e *pendingETag) close() {
-	if b := e.batcher; b != nil {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.active--
+	if err := copyWhole(w, body, size); err != nil {
+		return nil, err
 	}
-}
-
-// copy writes the whole body to a draft, which must stay open until wait has returned.
-func (e *pendingETag) copy(w *Draft, body io.Reader) (err error) {
-	if !e.batched {
-		e.sum, err = copyWithETag(w, body, e.size)
-		return err
-	}
-	if err := copyWhole(w, body, e.size); err != nil {
-		return err
-	}
-	e.body = io.NewSectionReader(w.file, 0, e.size)
-	b := e.batcher
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.open == nil || len(b.open.uploads) == maxBatch {
 		b.open = new(etagBatch)
 	}
-	e.batch, b.open.uploads = b.open, append(b.open.uploads, e)
-	return nil
+	e := &pendingETag{batch: b.open, body: io.NewSectionReader(w.file, 0, size)}
+	b.open.uploads = append(b.open.uploads, e)
+	return e, nil
 }
 
 // wait returns the ETag. It does not wait for more uploads to join the batch.
-func (e *pendingETag) wait() ([]byte, error) {
-	if e.batched {
-		b := e.batcher
+func (b *etagBatcher) wait(e *pendingETag) ([]byte, error) {
+	if e.batch != nil {
 		b.mu.Lock()
 		if b.open == e.batch {
 			b.open = nil

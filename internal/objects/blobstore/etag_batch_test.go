@@ -12,9 +12,10 @@ import (
 )
 
 type waitingUpload struct {
-	draft *Draft
-	etag  *pendingETag
-	want  [md5.Size]byte
+	batcher *etagBatcher
+	draft   *Draft
+	etag    *pendingETag
+	want    [md5.Size]byte
 }
 
 // waitingUploads returns n complete uploads of different sizes that have not asked for their ETags.
@@ -35,39 +36,34 @@ func waitingUploads(t *testing.T, batcher *etagBatcher, n int) []waitingUpload {
 			t.Fatal(err)
 		}
 		t.Cleanup(draft.Close)
-		uploads[i] = waitingUpload{draft, batcher.begin(size), md5.Sum(body)}
-		if err := uploads[i].etag.copy(draft, bytes.NewReader(body)); err != nil {
+		etag, err := batcher.copy(draft, bytes.NewReader(body), size)
+		if err != nil {
 			t.Fatal(err)
 		}
+		uploads[i] = waitingUpload{batcher, draft, etag, md5.Sum(body)}
 	}
 	return uploads
 }
 
 func (u waitingUpload) check(t *testing.T) {
 	t.Helper()
-	if got, err := u.etag.wait(); err != nil || !bytes.Equal(got, u.want[:]) {
-		t.Errorf("%d bytes: %x, %v; want %x", u.etag.size, got, err, u.want)
+	if got, err := u.batcher.wait(u.etag); err != nil || !bytes.Equal(got, u.want[:]) {
+		t.Errorf("%d bytes: %x, %v; want %x", u.etag.body.Size(), got, err, u.want)
 	}
 }
 
 func TestETagBatch_EachUploadGetsItsOwnMD5(t *testing.T) {
 	var batcher etagBatcher
-	// Two are hashed while they arrive, eight fill a batch, and two are too few for the lanes.
-	uploads := waitingUploads(t, &batcher, minBatch-1+maxBatch+2)
-	if first, last := uploads[minBatch-1].etag.batch, uploads[len(uploads)-1].etag.batch; len(first.uploads) != maxBatch || len(last.uploads) != 2 {
+	// Eight fill a batch, and two are too few for the lanes.
+	uploads := waitingUploads(t, &batcher, maxBatch+2)
+	if first, last := uploads[0].etag.batch, uploads[len(uploads)-1].etag.batch; len(first.uploads) != maxBatch || len(last.uploads) != 2 {
 		t.Fatalf("batches of %d and %d uploads", len(first.uploads), len(last.uploads))
 	}
 	var all sync.WaitGroup
 	for _, u := range uploads {
-		all.Go(func() {
-			defer u.etag.close()
-			u.check(t)
-		})
+		all.Go(func() { u.check(t) })
 	}
 	all.Wait()
-	if batcher.begin(laneLeast).batched {
-		t.Error("an upload to an idle node is batched")
-	}
 }
 
 func TestETagBatch_AFailedUploadDoesNotAffectTheOthers(t *testing.T) {
@@ -77,7 +73,7 @@ func TestETagBatch_AFailedUploadDoesNotAffectTheOthers(t *testing.T) {
 	for _, u := range uploads[:len(uploads)-1] {
 		u.check(t)
 	}
-	if _, err := failed.etag.wait(); !errors.Is(err, os.ErrClosed) {
+	if _, err := failed.batcher.wait(failed.etag); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("the ETag of a closed draft: %v", err)
 	}
 }
@@ -91,9 +87,8 @@ func TestETagBatch_ALateUploadStartsANewBatch(t *testing.T) {
 func TestETagBatch_PutRecordsTheMD5OfEachUpload(t *testing.T) {
 	t.Parallel()
 	store := startPaced(t, 1, Pace{}, nil)[0].store
-	// These uploads keep the store busy and a batch open. The first Put to join makes it
-	// large enough for the lanes.
-	waiting := waitingUploads(t, &store.etags, 2*(minBatch-1))
+	// These uploads keep a batch open. The first Put to join makes it large enough for the lanes.
+	waiting := waitingUploads(t, &store.etags, minBatch-1)
 	noise := make([]byte, 2*laneLeast)
 	rand.NewChaCha8([32]byte{1}).Read(noise)
 	var puts sync.WaitGroup
@@ -114,8 +109,5 @@ func TestETagBatch_PutRecordsTheMD5OfEachUpload(t *testing.T) {
 	puts.Wait()
 	if batch := waiting[len(waiting)-1].etag.batch; len(batch.uploads) < minBatch {
 		t.Errorf("the batch has %d uploads, want at least %d", len(batch.uploads), minBatch)
-	}
-	if store.etags.active != len(waiting) {
-		t.Errorf("%d uploads count as active, want %d", store.etags.active, len(waiting))
 	}
 }

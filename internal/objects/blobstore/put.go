@@ -154,9 +154,8 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 	} else {
 		defer w.Close()
 	}
-	etag := s.etags.begin(o.Size)
-	defer etag.close()
-	if err := etag.copy(w, body); err != nil {
+	etag, err := s.etags.copy(w, body, o.Size)
+	if err != nil {
 		return none, err
 	}
 	// The bytes come back from the page cache, so that an upload under way holds no more memory for this.
@@ -171,7 +170,7 @@ func receive[A any](ctx context.Context, s *Store, o *fsm.Object, body io.Reader
 		return none, err
 	}
 	o.SHA256 = w.sum
-	if o.MD5, err = etag.wait(); err != nil {
+	if o.MD5, err = s.etags.wait(etag); err != nil {
 		s.withdraw(b, remote)
 		return none, fmt.Errorf("objects: compute the ETag: %w", err)
 	}
