@@ -164,7 +164,8 @@ func (n *Node) ClockTrouble(id string) string {
 }
 
 // Apart says how far a clock is from another, in words that "the other one" may follow:
-// "40 days ahead of", "6 s behind".
+// "40 days ahead of", "6 s behind". It rounds to the nearest unit, because a measured offset is
+// inexact: a clock that is 40 days ahead may be measured a millisecond short of that.
 func Apart(off time.Duration) string {
 	side := " ahead of"
 	if off < 0 {
@@ -175,8 +176,8 @@ func Apart(off time.Duration) string {
 		unit time.Duration
 		name string
 	}{{365 * day, "years"}, {day, "days"}, {time.Hour, "hours"}, {time.Minute, "minutes"}} {
-		if count := int64(off.Abs() / u.unit); count >= 2 {
-			return fmt.Sprintf("%d %s%s", count, u.name, side)
+		if off.Abs() >= 2*u.unit {
+			return fmt.Sprintf("%d %s%s", off.Abs().Round(u.unit)/u.unit, u.name, side)
 		}
 	}
 	return fmt.Sprintf("%.0f s%s", off.Abs().Seconds(), side)

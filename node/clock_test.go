@@ -66,6 +66,9 @@ func TestApart(t *testing.T) {
 	for off, want := range map[time.Duration]string{
 		3 * 365 * day: "3 years ahead of", 40 * day: "40 days ahead of", -40 * day: "40 days behind", 26 * time.Hour: "26 hours ahead of",
 		10 * time.Minute: "10 minutes ahead of", -90 * time.Second: "90 s behind", 6 * time.Second: "6 s ahead of",
+		// A measurement errs by up to half a round trip, in either direction.
+		12*365*day - time.Millisecond: "12 years ahead of", 12*365*day + time.Millisecond: "12 years ahead of",
+		40*day - time.Second: "40 days ahead of", time.Second - 40*day: "40 days behind", 2*day - time.Second: "48 hours ahead of",
 	} {
 		if got := Apart(off); got != want {
 			t.Errorf("%v: %q, want %q", off, got, want)
