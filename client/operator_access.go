@@ -359,6 +359,9 @@ type AuditQuery struct {
 
 	// Cursor goes on behind a page, newest first. After is the ID of a row: rows come oldest first from behind it; "0" is before all.
 	Cursor, After string
+
+	Action  string // such as GrantCredits
+	Subject string // the start of the subject, such as a user ID
 }
 
 // AuditPage is a stretch of the audit log.
@@ -369,6 +372,6 @@ type AuditPage struct {
 
 // Audit reads the audit log.
 func (o *Operator) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
-	return get[AuditPage](ctx, o, "/admin/audit", "who", q.Who, "cursor", q.Cursor, "after", q.After,
+	return get[AuditPage](ctx, o, "/admin/audit", "who", q.Who, "action", q.Action, "subject", q.Subject, "cursor", q.Cursor, "after", q.After,
 		"since", valueIf(!q.Since.IsZero(), q.Since.UTC().Format(time.RFC3339)), "limit", valueIf(q.Limit > 0, q.Limit))
 }

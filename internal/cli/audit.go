@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ type auditCommand struct {
 // Help shows how to call it.
 func (*auditCommand) Help() string {
 	return `  stoker audit --since 24h --who ci
+  stoker audit --action GrantCredits --subject u_a2b3c4d5e6f7g2h3i4j5
   stoker audit --follow
   stoker audit export --csv audit.csv`
 }
@@ -30,6 +32,9 @@ type auditChoice struct {
 	operatorFlags
 	Since string `metavar:"TIME" help:"Include only entries since this time: an age such as 24h or 7d, a local date such as 2026-01-02, or an RFC 3339 time."`
 	Who   string `metavar:"NAME" help:"Include only entries of the token with this name."`
+
+	Action  string `metavar:"NAME" help:"Include only entries with this action, such as GrantCredits."`
+	Subject string `metavar:"PREFIX" help:"Include only entries whose subject starts with this text, such as a user ID."`
 }
 
 type auditShow struct {
@@ -49,7 +54,7 @@ const followEvery = 2 * time.Second
 
 // query is the choice as the cluster takes it.
 func (c auditChoice) query(now time.Time) (q client.AuditQuery, err error) {
-	q.Who = c.Who
+	q.Who, q.Action, q.Subject = c.Who, c.Action, c.Subject
 	if c.Since != "" {
 		q.Since, err = parseTimeFlag("--since", c.Since, now)
 	}
@@ -66,13 +71,25 @@ func (c *auditShow) Run(s *session) error {
 		return c.follow(s, q)
 	}
 	s.json = c.JSON
-	page, err := s.Audit(s.soon(), q)
+	page, err := newestAuditRows(s.soon(), s, q)
 	return s.answer(page, err, func() { show.Audit(s.out, page) })
+}
+
+// newestAuditRows returns the first page that has rows. A request examines a limited number of
+// rows, so an empty page does not mean that nothing matches.
+func newestAuditRows(ctx context.Context, s *session, q client.AuditQuery) (client.AuditPage, error) {
+	for {
+		page, err := s.Audit(ctx, q)
+		if err != nil || len(page.Rows) > 0 || page.Next == "" {
+			return page, err
+		}
+		q.Cursor = page.Next
+	}
 }
 
 // follow shows the newest rows, and then each that comes.
 func (c *auditShow) follow(s *session, q client.AuditQuery) error {
-	page, err := s.Audit(s.ctx, q)
+	page, err := newestAuditRows(s.ctx, s, q)
 	slices.Reverse(page.Rows)
 	page.Next, q.After = "", "0"
 	for err == nil {
@@ -80,7 +97,9 @@ func (c *auditShow) follow(s *session, q client.AuditQuery) error {
 			show.Line(s.out, r)
 			q.After = r.ID
 		}
-		if page.Next == "" && pause(s.ctx, followEvery) != nil {
+		if page.Next != "" {
+			q.After = page.Next // can be past the last row, if later rows did not match
+		} else if pause(s.ctx, followEvery) != nil {
 			break
 		}
 		page, err = s.Audit(s.ctx, q)
