@@ -61,18 +61,19 @@ func TestFlush_ComesByItself(t *testing.T) {
 	}
 }
 
+var flushBlobs = NewTable[[]byte]("flush-blobs")
+
 // A view may stay open as long as it likes.
 func TestFlush_WaitsForNoReader(t *testing.T) {
-	blobs := NewTable[[]byte]("flush-blobs")
 	s := open(t, t.TempDir(), manual)
 	v := s.View()
 	defer v.Close()
 	for i := range uint64(8) {
-		update(t, s, func(tx *Tx) { blobs.Put(tx, Uint(i), make([]byte, 3<<20)) })
+		update(t, s, func(tx *Tx) { flushBlobs.Put(tx, Uint(i), make([]byte, 3<<20)) })
 		flush(t, s)
 		defer s.View().Close()
 	}
-	if n := blobs.Len(v, ""); n != 0 {
+	if n := flushBlobs.Len(v, ""); n != 0 {
 		t.Errorf("the first view shows %d rows", n)
 	}
 	if size := s.Stats().FileBytes; size < 24<<20 {

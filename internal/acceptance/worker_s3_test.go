@@ -15,6 +15,7 @@ import (
 func TestWorker_WithAnS3ClientOfItsOwn(t *testing.T) {
 	c := shared(t)
 	access, secret := c.key(t, "painters")
+	defer c.told(t, "", "key", "revoke", "painters") // the cluster is shared, and key names are unique
 	t.Run("an access key", func(t *testing.T) { c.paints(t, access, secret) })
 	t.Run("its token", func(t *testing.T) { c.paints(t, c.operator.WorkerToken, c.operator.WorkerToken) })
 }
