@@ -195,23 +195,25 @@ func TestGuard_ALogOutHoldsOnEveryNode(t *testing.T) {
 
 func TestGuard_ASecretIsKnownOnEveryNodeAndShownOnNone(t *testing.T) {
 	c := shared(t)
-	c.told(t, "hush-hush-callback\n", "secret", "put", "callback")
+	const marker = "hu$h" // letters alone would occasionally occur in a random request ID
+	const secret = marker + "-" + marker + "-callback"
+	c.told(t, secret+"\n", "secret", "put", "callback")
 	defer c.told(t, "", "secret", "delete", "callback")
 	for node := range c.Nodes {
 		got := c.send(t, node, request{
-			method: "POST", path: "/queue/lease", header: map[string]string{"X-Callback-Secret": "hush-hush-callback"},
+			method: "POST", path: "/queue/lease", header: map[string]string{"X-Callback-Secret": secret},
 			body: map[string]any{"worker_id": "old", "presets": []string{"none"}, "wait_s": 0},
 		})
 		if got.status != 204 {
 			t.Errorf("node %d: %d %s", node, got.status, got.body)
 		}
 		for _, path := range []string{"/admin/secrets", "/admin/audit", "/admin/status"} {
-			if got := c.send(t, node, request{method: "GET", path: path, token: c.operator.AdminToken}); bytes.Contains(got.body, []byte("hush")) {
+			if got := c.send(t, node, request{method: "GET", path: path, token: c.operator.AdminToken}); bytes.Contains(got.body, []byte(marker)) {
 				t.Errorf("%s shows it: %s", path, got.body)
 			}
 		}
 	}
-	if list := c.told(t, "", "secret"); !strings.Contains(list, "callback") || strings.Contains(list, "hush") {
+	if list := c.told(t, "", "secret"); !strings.Contains(list, "callback") || strings.Contains(list, marker) {
 		t.Errorf("secret:\n%s", list)
 	}
 }
