@@ -127,9 +127,13 @@ func TestSlowContinuous_ReportsAnUnreachableSource(t *testing.T) {
 	second.await("the status has the cause", func() bool {
 		return strings.Contains(second.shipper.Report(t.Context()).RestoreError, "is not visible")
 	})
-	if err := os.Rename(unmounted, timeline); err != nil {
-		t.Fatal(err)
+	// The directory returns in the middle of a check, which must not conclude that the image is lost.
+	remount := func() {
+		if err := os.Rename(unmounted, timeline); err != nil {
+			t.Error(err)
+		}
 	}
+	second.afterMiss.Store(&remount)
 	second.await("the error is gone", func() bool { return second.shipper.Report(t.Context()).RestoreError == "" })
 	if got, err := second.read("old"); got != picture(0) {
 		t.Errorf("the image has %d bytes: %v", len(got), err)

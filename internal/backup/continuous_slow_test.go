@@ -36,6 +36,8 @@ type shipping struct {
 	imagesDown atomic.Bool  // writes of images fail
 	uploaded   atomic.Int64 // bytes
 	ahead      atomic.Int64 // how far the shipper's clock is ahead
+
+	afterMiss atomic.Pointer[func()] // runs once, after the next read of a missing image
 }
 
 // faultyStorage counts writes, and fails them on demand.
@@ -50,6 +52,16 @@ func (f faultyStorage) Put(ctx context.Context, name string, body io.Reader, siz
 	}
 	f.s.uploaded.Add(size)
 	return f.Storage.Put(ctx, name, body, size)
+}
+
+func (f faultyStorage) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	body, err := f.Storage.Get(ctx, name)
+	if errors.Is(err, os.ErrNotExist) && strings.Contains(name, "/images/") {
+		if hook := f.s.afterMiss.Swap(nil); hook != nil {
+			(*hook)()
+		}
+	}
+	return body, err
 }
 
 func startShipping(t *testing.T, configure ...func(*node.Config)) *shipping {

@@ -1,6 +1,7 @@
 package shipper
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -150,6 +151,9 @@ func (s *Shipper) checkRestore(ctx context.Context, renewed *time.Time) error {
 	if err != nil || timelines == nil {
 		return err
 	}
+	// An unmounted directory looks like one without images, and it can be mounted or unmounted during
+	// the count. Images are therefore missing only if the timeline is visible before and after it.
+	invisibleBefore := checkVisible(ctx, timelines[0], source)
 	unfetched, available, err := s.countUnfetched(ctx, timelines)
 	s.restoring.Store(int64(unfetched))
 	if err != nil {
@@ -168,10 +172,8 @@ func (s *Shipper) checkRestore(ctx context.Context, renewed *time.Time) error {
 		return nil
 	}
 	if unfetched > 0 {
-		// An unmounted directory looks like one without images, so check that the timeline is there.
-		snapshots, err := timelines[0].Snapshots(ctx)
-		if err != nil || len(snapshots) == 0 {
-			return errors.Join(err, fmt.Errorf("timeline %s is not visible at %s", source.Timeline, source.Location.URL))
+		if err := cmp.Or(invisibleBefore, checkVisible(ctx, timelines[0], source)); err != nil {
+			return err
 		}
 	}
 	if source.Hold != 0 {
@@ -184,6 +186,15 @@ func (s *Shipper) checkRestore(ctx context.Context, renewed *time.Time) error {
 	}
 	s.restoring.Store(0)
 	s.Log.Info("finished fetching the images of the restore", "missing", unfetched)
+	return nil
+}
+
+// checkVisible returns an error unless the source's timeline has a snapshot.
+func checkVisible(ctx context.Context, timeline *repo.Timeline, source repo.Source) error {
+	snapshots, err := timeline.Snapshots(ctx)
+	if err != nil || len(snapshots) == 0 {
+		return errors.Join(err, fmt.Errorf("timeline %s is not visible at %s", source.Timeline, source.Location.URL))
+	}
 	return nil
 }
 
