@@ -37,7 +37,14 @@ func TestSlowCutOff(t *testing.T) {
 			return slices.ContainsFunc(c.status(t, node).Problems, func(p client.Problem) bool { return p.Code == code && p.Values["node"] == name })
 		}
 	}
-	eventually(t, "the others miss it", code(witness, "node_down"))
+	// Each node notices at its own probe, and `stoker status` may show the view of either of the others.
+	for _, node := range []int{witness, (victim + 2) % 3} {
+		eventually(t, c.Nodes[node].ID+" misses it", code(node, "node_down"))
+		eventually(t, c.Nodes[node].ID+" has another leader", func() bool {
+			leader := c.status(t, node).Leader
+			return leader != "" && leader != name
+		})
+	}
 	eventually(t, "it knows that it is alone", code(victim, "cut_off"))
 
 	all, err := c.stoker(t, "", "status")
