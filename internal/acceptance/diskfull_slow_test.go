@@ -63,30 +63,25 @@ func (c *cluster) smallDisks(t *testing.T) {
 
 func (c *cluster) disk(id string) string { return filepath.Join(c.Dir, id, "data") }
 
-// leave fills the disk of a node until so many MiB are free, or makes room.
+// leave fills the disk of a node until so many MiB are free, or makes room. It resizes the ballast
+// in place: a node that saw an empty disk in between would report that for a second.
 func (c *cluster) leave(t *testing.T, node int, mib int64) {
 	t.Helper()
 	disk := c.disk(c.Nodes[node].ID)
-	ballast := filepath.Join(disk, "ballast")
-	if err := os.Remove(ballast); err != nil && !os.IsNotExist(err) {
-		t.Fatal(err)
-	}
+	ballast, err := os.OpenFile(filepath.Join(disk, "ballast"), os.O_CREATE|os.O_WRONLY, 0o600)
+	must(t, err)
+	defer ballast.Close()
+	info, err := ballast.Stat()
+	must(t, err)
 	var fs unix.Statfs_t
-	if err := unix.Statfs(disk, &fs); err != nil {
-		t.Fatal(err)
+	must(t, unix.Statfs(disk, &fs))
+	available := int64(fs.Bavail)*int64(fs.Bsize) + info.Size()
+	size := available - mib<<20
+	if size <= 0 {
+		t.Fatalf("only %d MiB are free", available>>20)
 	}
-	excess := int64(fs.Bavail)*int64(fs.Bsize) - mib<<20
-	if excess <= 0 {
-		t.Fatalf("only %d MiB are free", mib+excess>>20)
-	}
-	f, err := os.Create(ballast)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if err := syscall.Fallocate(int(f.Fd()), 0, 0, excess); err != nil {
-		t.Fatal(err)
-	}
+	must(t, ballast.Truncate(size))
+	must(t, syscall.Fallocate(int(ballast.Fd()), 0, 0, size))
 }
 
 const plenty = smallDisk / 2
