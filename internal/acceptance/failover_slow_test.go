@@ -59,6 +59,19 @@ func hampered(t *testing.T, p *local.Process, delay time.Duration, files ...stri
 		t.Fatalf("NOT RUN: %v (on Debian: apt-get install strace)", err)
 	}
 	t.Cleanup(mend)
+	eventually(t, "strace is attached to every thread", func() bool { return isTraced(p.Pid()) })
+}
+
+// isTraced reports whether every thread of a process has a tracer.
+func isTraced(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	for _, path := range threads {
+		status, err := os.ReadFile(path)
+		if err != nil || strings.Contains(string(status), "TracerPid:\t0\n") {
+			return false
+		}
+	}
+	return len(threads) > 0
 }
 
 // TestSlowDisk_SlowIsNotHung: a leader whose disk takes half a second for each write serves, slowly, and lives.
