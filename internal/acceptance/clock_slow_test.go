@@ -190,10 +190,12 @@ func TestSlowClock_WhatAWrongOneHasWrittenHeals(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	eventually(t, "all nodes have heard of all", func() bool {
-		out, _, err := c.stokerAt(t, 0, "", "upgrade", "status")
-		return err == nil && strings.Contains(out, "All nodes are upgraded")
-	})
+	for node, n := range c.Nodes { // finalize goes to any node, which decides by its own probes
+		eventually(t, n.ID+" has heard of all", func() bool {
+			out, _, err := c.stokerAt(t, node, "", "upgrade", "status")
+			return err == nil && strings.Contains(out, "All nodes are upgraded")
+		})
+	}
 	c.told(t, "", "upgrade", "finalize")
 	c.sells(t, c.user(t))
 	c.agree(t)
