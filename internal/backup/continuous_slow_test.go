@@ -48,7 +48,7 @@ type faultyStorage struct {
 
 func (f faultyStorage) Put(ctx context.Context, name string, body io.Reader, size int64) error {
 	if f.s.down.Load() || f.s.imagesDown.Load() && strings.Contains(name, "/images/") {
-		return errors.New("the bucket is down")
+		return fmt.Errorf("write %s: the bucket is down", name)
 	}
 	f.s.uploaded.Add(size)
 	return f.Storage.Put(ctx, name, body, size)
@@ -234,7 +234,10 @@ func TestSlowContinuous_ResumesAfterCompaction(t *testing.T) {
 		_, err := s.node.AppliedEntries(before, before+1, 1)
 		return errors.Is(err, node.ErrCompacted)
 	})
-	s.await("the status has the error", func() bool { return s.shipper.Report(t.Context()).Backup.Error != "" })
+	// A segment that was read before the compaction could still be stored, and would leave no gap.
+	s.await("the shipper fails to record the gap", func() bool {
+		return strings.Contains(s.shipper.Report(t.Context()).Backup.Error, "/gaps/")
+	})
 	s.down.Store(false)
 	s.settle()
 	s.restores(s.write("u2"))
