@@ -131,4 +131,10 @@ func TestSlowOutside_WholeJob(t *testing.T) {
 	eventually(t, "a status that says where the pictures are", func() bool {
 		return strings.Contains(c.told(t, "", "status"), "objects: external S3, "+store.URL+"/elsewhere")
 	})
+
+	other := newCluster(t, 1, binary)
+	other.begin(t)
+	if out, said, err := c.moves(t, c.known(t, "phone-no-1").id, other); err != nil || !strings.Contains(said, "external S3 are not copied") {
+		t.Errorf("a move to another cell does not warn that the images stay: %v\n%s%s", err, out, said)
+	}
 }

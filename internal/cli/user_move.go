@@ -123,11 +123,23 @@ func (m mover) bring(ctx context.Context, move client.CellMove) (client.CellMove
 		cursor = next
 	}
 	if !m.WithoutObjects {
+		if err := m.warnOfExternalImages(ctx); err != nil {
+			return move, err
+		}
 		if err := m.objects(ctx); err != nil {
 			return move, err
 		}
 	}
 	return m.from.LeftUser(ctx, m.User, move.Move, has)
+}
+
+// warnOfExternalImages prints a warning if the source cell has an external S3, which objects does not read.
+func (m mover) warnOfExternalImages(ctx context.Context) error {
+	status, err := show.FetchStatus(ctx, m.from.Operator)
+	if err == nil && status.Objects != nil {
+		m.from.notef("Warning: images in the source cell's external S3 are not copied. Their download URLs in the new cell will return 404.\n")
+	}
+	return err
 }
 
 // objects copies the user's pictures, with keys that live as long as the copy. One that cannot be revoked ends by itself.
