@@ -25,6 +25,10 @@ import (
 
 func init() { roles["crew"] = crew }
 
+// crewPollWait is short so that a fault of a node does not also stall the queue. A poll on a hung or
+// partitioned node fails up to 15 s after its wait, and nobody_works is reported after 30 s.
+const crewPollWait = 5 * time.Second
+
 // crew is a worker: OPERATOR ID good|bad. A bad one fails at every picture.
 func crew(args []string) int {
 	operator, err := client.LoadOperator(args[1])
@@ -34,7 +38,7 @@ func crew(args []string) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	w := client.Worker{Cluster: operator, ID: args[2], Slots: 8, Handle: func(ctx context.Context, item *client.Item) (client.Result, error) {
+	w := client.Worker{Cluster: operator, ID: args[2], Slots: 8, Wait: crewPollWait, Handle: func(ctx context.Context, item *client.Item) (client.Result, error) {
 		if args[3] == "bad" {
 			return client.Result{}, errors.New("CUDA error: device-side assert triggered")
 		}
@@ -249,16 +253,21 @@ func inTime(t *testing.T, limit time.Duration, what string, holds func() (bool, 
 // are counted over a quarter of an hour, also those of a machine that stands still under its tests.
 var leftover = []string{"dead_letters", "StokerLeaderChanges"}
 
+// interruptedUpload is the alert that fires, for ten minutes, if a node loses its peers while it is
+// sending them the copies of an upload.
+var interruptedUpload = []string{"StokerUploadsRefused"}
+
 // TestSlowFaults acts out what goes wrong in a cluster that works. Within a minute the Overview, `stoker status` and the alerts name it and what
 // to do, and nothing else; when it has ended they are silent again.
 func TestSlowFaults(t *testing.T) {
 	t.Parallel()
 	w := watchedCluster(t)
+	tolerated := slices.Clone(leftover)
 	calm := func(t *testing.T) {
 		t.Helper()
 		inTime(t, 3*time.Minute, "nothing is said to be wrong", func() (bool, fmt.Stringer) {
 			n := w.look(t, 0)
-			return len(n.others(leftover...)) == 0, n
+			return len(n.others(tolerated...)) == 0, n
 		})
 	}
 	calm(t)
@@ -278,6 +287,7 @@ func TestSlowFaults(t *testing.T) {
 		problem string // its code
 		alert   string
 		beside  []string // what may be named, too
+		lingers []string // what may be named until the test ends
 	}{
 		{
 			name: "the workers are gone", problem: "nobody_works", alert: "StokerNobodyWorks",
@@ -286,13 +296,15 @@ func TestSlowFaults(t *testing.T) {
 		},
 		{
 			name: "a node hangs", leads: true, problem: "node_down", alert: "StokerNodeDown",
-			strike: func(t *testing.T, v int) { must(t, w.Nodes[v].Process().Suspend()) },
-			mend:   func(t *testing.T, v int) { must(t, w.Nodes[v].Process().Resume()) },
+			lingers: interruptedUpload,
+			strike:  func(t *testing.T, v int) { must(t, w.Nodes[v].Process().Suspend()) },
+			mend:    func(t *testing.T, v int) { must(t, w.Nodes[v].Process().Resume()) },
 		},
 		{
 			name: "a node is cut off", problem: "node_down", alert: "StokerCutOff",
-			strike: func(_ *testing.T, v int) { w.board.Isolate(v) },
-			mend:   func(*testing.T, int) { w.board.Heal() },
+			lingers: interruptedUpload,
+			strike:  func(_ *testing.T, v int) { w.board.Isolate(v) },
+			mend:    func(*testing.T, int) { w.board.Heal() },
 		},
 		{
 			name: "a disk is almost full", problem: "disk_low", alert: "StokerDiskLow",
@@ -323,6 +335,7 @@ func TestSlowFaults(t *testing.T) {
 				victim = (victim + 1) % len(w.Nodes)
 			}
 			witness := (victim + 1) % len(w.Nodes)
+			tolerated = append(tolerated, f.lingers...)
 			f.strike(t, victim)
 			var n verdict
 			inTime(t, time.Minute, f.name+": named everywhere", func() (bool, fmt.Stringer) {
@@ -332,7 +345,7 @@ func TestSlowFaults(t *testing.T) {
 					return a.Labels["alertname"] == f.alert && a.Annotations.Description != ""
 				}), n
 			})
-			if wolf := n.others(slices.Concat(f.beside, leftover, []string{f.problem, f.alert})...); len(wolf) > 0 {
+			if wolf := n.others(slices.Concat(f.beside, tolerated, []string{f.problem, f.alert})...); len(wolf) > 0 {
 				t.Errorf("%v are named, too:\n%s", wolf, n)
 			}
 			f.mend(t, victim)
