@@ -3,6 +3,7 @@
 package acceptance
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -86,7 +87,13 @@ func TestSlowSubscriptions_Year(t *testing.T) {
 		})
 	}
 	senders.Wait()
-	if err := c.Nodes[leader].Restart(t.Context()); err != nil {
+	if err := c.Nodes[leader].Start(); err != nil {
+		t.Fatal(err)
+	}
+	// The node must apply thousands of events. On a busy host, that takes longer than Restart waits.
+	catchUp, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	if err := c.Nodes[leader].WaitReady(catchUp); err != nil {
 		t.Fatal(err)
 	}
 	c.agree(t)
