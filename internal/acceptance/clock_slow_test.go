@@ -116,9 +116,9 @@ func TestSlowClock_FarAheadWhenTheLeaderDies(t *testing.T) {
 			t.Errorf("leadership is handed to a node whose clock is wrong: %v %s", err, said)
 		}
 		c.Nodes[lead].Kill()
-		if now := c.leader(t); now == wrong {
-			t.Errorf("round %d: the node whose clock is 40 days ahead leads", round)
-		}
+		// The skewed node wins if its log is the longer one or the other node is slow. It must then
+		// transfer leadership. Package node tests in virtual time that it otherwise abstains.
+		eventually(t, "the node with the correct clock leads", func() bool { return c.leader(t) != wrong })
 		c.sells(t, u)
 		c.set(t, wrong, 0)
 		if err := c.Nodes[lead].Restart(t.Context()); err != nil {
@@ -190,12 +190,7 @@ func TestSlowClock_WhatAWrongOneHasWrittenHeals(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for node, n := range c.Nodes { // finalize goes to any node, which decides by its own probes
-		eventually(t, n.ID+" has heard of all", func() bool {
-			out, _, err := c.stokerAt(t, node, "", "upgrade", "status")
-			return err == nil && strings.Contains(out, "All nodes are upgraded")
-		})
-	}
+	c.awaitUpgraded(t)
 	c.told(t, "", "upgrade", "finalize")
 	c.sells(t, c.user(t))
 	c.agree(t)

@@ -259,9 +259,7 @@ func upgraded(t *testing.T, old, store string) {
 			stage()
 		}
 	}
-	eventually(t, "all nodes have heard of all", func() bool {
-		return strings.Contains(f.told(t, "", "upgrade", "status"), "All nodes are upgraded")
-	})
+	f.awaitUpgraded(t)
 	f.told(t, "", "upgrade", "finalize")
 	for node := range f.Nodes {
 		if now := f.level(t, node); now != fsm.Level {

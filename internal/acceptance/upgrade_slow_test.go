@@ -256,14 +256,7 @@ func rolled(t *testing.T, old string, early []string) *fleet {
 		f.change(t, node, binary)
 		stage("up again", node)
 	}
-	eventually(t, "all nodes have heard of all", func() bool { // each says what it has heard
-		for node := range f.Nodes {
-			if out, _, err := f.stokerAt(t, node, "", "upgrade", "status"); err != nil || !strings.Contains(out, "All nodes are upgraded") {
-				return false
-			}
-		}
-		return true
-	})
+	f.awaitUpgraded(t)
 	if now := f.level(t, 0); now != level {
 		t.Fatalf("it was at level %d and is at %d, though nobody has finalized", level, now)
 	}
@@ -328,5 +321,17 @@ func (f *fleet) leftBehind(t *testing.T, old string, node int) {
 	f.Nodes[node].Kill()
 	if v, _ := f.verified(t); len(v.Alarms) != 1 || !slices.Equal(v.Alarms[0].Nodes, []string{f.Nodes[node].ID}) {
 		t.Errorf("the alarms are %+v", v.Alarms)
+	}
+}
+
+// awaitUpgraded waits until every node knows that all nodes are upgraded. `upgrade finalize` goes
+// to a random node, which decides by its own probes.
+func (f *fleet) awaitUpgraded(t *testing.T) {
+	t.Helper()
+	for node, n := range f.Nodes {
+		eventually(t, n.ID+" knows that all nodes are upgraded", func() bool {
+			out, _, err := f.stokerAt(t, node, "", "upgrade", "status")
+			return err == nil && strings.Contains(out, "All nodes are upgraded")
+		})
 	}
 }
