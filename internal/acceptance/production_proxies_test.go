@@ -118,6 +118,21 @@ func (l *hostLab) follow(text string) {
 	l.t.Fatalf("the guide has no command with %q", text)
 }
 
+// awaitHealthy waits until each node knows that all nodes have the certificate, and then points the
+// domain at all of them. A successful doctor alone does not show that: a node that has no report from
+// another one finds no problem, and the report that arrives next may still lack the certificate.
+func (l *hostLab) awaitHealthy(operator string, nodes ...string) {
+	l.t.Helper()
+	countValid := "stoker status --json --operator " + operator + ` | grep -o '"state": *"valid"' | wc -l`
+	for _, node := range nodes {
+		l.resolve(labWorkstation, node)
+		l.await(labWorkstation, labReady)
+		l.await(labWorkstation, fmt.Sprintf("test $(%s) = %d", countValid, len(nodes)))
+	}
+	l.resolve(labWorkstation, nodes...)
+	l.await(labWorkstation, "stoker doctor --operator "+operator)
+}
+
 func TestProduction_LoseReplaceAndRestore(t *testing.T) {
 	t.Parallel()
 	l := newHostLab(t)
@@ -125,8 +140,7 @@ func TestProduction_LoseReplaceAndRestore(t *testing.T) {
 	l.startPebble("10.0.0.1", 90*24*3600)
 	l.resolve(labWorkstation, "10.0.0.3", "10.0.0.1", "10.0.0.2")
 	l.follow("stoker init")
-	l.await(labWorkstation, labReady)
-	l.await(labWorkstation, "stoker doctor --operator cluster/operator.toml") // until every node has reported the certificate
+	l.awaitHealthy("cluster/operator.toml", "10.0.0.3", "10.0.0.1", "10.0.0.2")
 	l.follow("=cluster/operator.toml")
 	serial := l.run(labWorkstation, labSerial)
 	l.write("backups/.keep", "")
@@ -153,9 +167,7 @@ func TestProduction_LoseReplaceAndRestore(t *testing.T) {
 		l.powerOff(address)
 	}
 	l.follow("stoker restore")
-	l.resolve(labWorkstation, "10.0.0.5", "10.0.0.6", "10.0.0.7")
-	l.await(labWorkstation, labReady)
-	l.await(labWorkstation, "stoker doctor --operator restored/operator.toml") // until every node has reported the certificate
+	l.awaitHealthy("restored/operator.toml", "10.0.0.5", "10.0.0.6", "10.0.0.7")
 	l.follow("=restored/operator.toml")
 	l.env = append(l.env, "STOKER_OPERATOR="+l.path("restored/operator.toml"))
 	works("n3")
