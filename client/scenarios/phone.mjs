@@ -60,7 +60,8 @@ export class Network {
       response.pipe(back).on('finish', () => (request.delivered = true))
     })
     to.on('error', () => back.headersSent || back.destroy())
-    to.on('close', () => from.resume()) // the node may respond before it has read the body
+    // The node may respond before it has read the body. Unpiping pauses `from`, so it comes first.
+    to.on('close', () => from.unpipe(to).resume())
     back.on('close', () => {
       this.openStreams.delete(back)
       to.destroy()
