@@ -2284,7 +2284,7 @@ class _Supervisor:
         self.leases, self.waiting = {}, []
         self.granted, self.said = 0, None
         self.planned_at = 0.0                       # when the demand for work was last computed
-        self.asked, self.busy_at = False, 0.0       # for work, ever; and the last time that there was some
+        self.asked, self.idle_since = False, None   # for work, ever; and since when there has been none
         self.failure = None                         # what run() raises in the end
         self.ever_ready = self.parted = False
         self.paused = False                         # by the cluster's directive
@@ -2631,8 +2631,10 @@ class _Supervisor:
             self.give_back_at = None
             self._give_all_back("drain")
         if self.leases or not self.asked:
-            self.busy_at = now
-        elif self.w.idle_s is not None and now - self.busy_at >= self.w.idle_s:
+            self.idle_since = None
+        elif self.idle_since is None:
+            self.idle_since = now
+        elif self.w.idle_s is not None and now - self.idle_since >= self.w.idle_s:
             self._drain()
 
     def _stuck(self, slot, task, why):
