@@ -833,12 +833,13 @@ class ProcessTest(Case):
 
     def slept_beyond_its_lease(self, unheard):
         queue, cut, name = Queue(1, ttl=2), [], "go" + unheard.replace("/", "-")
+        self.touch("log")  # empties it, because it has the previous subtest's lost lease
         process = self.command(self.cluster(queue, lambda path: "busy" if cut and path.endswith(unheard) else None), """
             def paint(ctx):
-                note("pid", str(os.getpid()))
+                note("%s.pid", str(os.getpid()))
                 wait("%s")
-        """ % name)
-        self.pid("pid")
+        """ % (name, name))
+        self.pid(name + ".pid")
         queue.wait_for(lambda q: q.beats)
         family = [process.pid] + self.children(process.pid)
         for pid in family:
