@@ -49,11 +49,16 @@ test('three photos are done once, over a network that loses every answer', async
   assert.equal((await stoker.jobs()).jobs.length, 1)
 })
 
-test('a job is followed over a WebSocket', async () => {
+test('a job is followed over a WebSocket', async (t) => {
   const stoker = await user(real.nodes, { stream: 'websocket' })
   const told = []
+  const resumeWorker = real.suspendWorker(t) // a finished job's only event is its snapshot
   const id = await stoker.submit(photos.slice(0, 1), wall)
-  const job = await stoker.follow(id, { onEvent: (event) => told.push(event) })
+  const onEvent = (event) => {
+    told.push(event)
+    resumeWorker()
+  }
+  const job = await stoker.follow(id, { onEvent })
   assert.equal(job.status, 'done')
   assert.equal(told.at(-1).data.status, 'done')
   assert.equal((await fetch(job.download_urls[0].output_url)).headers.get('content-type'), 'image/png')
@@ -83,7 +88,8 @@ test('what is no photo is named, and refunded', async () => {
   assert.equal(await credits(stoker), had)
 })
 
-test('who aborts has the credits back', async () => {
+test('who aborts has the credits back', async (t) => {
+  real.suspendWorker(t) // all uploads may arrive before the abort, and a finished item is not refunded
   const stoker = await user()
   const had = await credits(stoker)
   const stop = new AbortController()

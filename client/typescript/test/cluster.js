@@ -9,9 +9,25 @@ import { setTimeout } from 'node:timers/promises'
 
 const binary = process.env.STOKER ?? new URL('../../../stoker', import.meta.url).pathname
 
+function isFree(port) {
+  return new Promise((resolve, reject) => {
+    const server = createServer().on('error', (error) => (error.code === 'EADDRINUSE' ? resolve(false) : reject(error)))
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
+  })
+}
+
+/** Returns the first of three free ports whose cluster ports, 1000 higher, are also free. */
+async function freePorts() {
+  for (;;) {
+    const first = 20000 + Math.floor(Math.random() * 5000)
+    const free = await Promise.all([0, 1, 2, 1000, 1001, 1002].map((offset) => isFree(first + offset)))
+    if (free.every(Boolean)) return first
+  }
+}
+
 export async function cluster() {
   const folder = mkdtempSync(join(tmpdir(), 'stoker-'))
-  const port = 20000 + Math.floor(Math.random() * 5000) // and a thousand further on, for the cluster's own traffic
+  const port = await freePorts()
   const running = []
   const run = (...args) => {
     const child = spawn(binary, args, { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
@@ -30,6 +46,13 @@ export async function cluster() {
     folder,
     adminToken: readFileSync(join(folder, '.stoker/operator.toml'), 'utf8').match(/admin_token = ['"](.*)['"]/)[1],
     command: (args, input = '') => execFileSync(binary, args, { cwd: folder, input }),
+    /** Suspends the worker until the returned function is called or test `t` ends. */
+    suspendWorker(t) {
+      const resume = () => worker.kill('SIGCONT')
+      worker.kill('SIGSTOP')
+      t.after(resume)
+      return resume
+    },
     async stop() {
       for (const child of running.reverse()) {
         child.kill('SIGTERM')
