@@ -172,13 +172,14 @@ func TestRestore_CutOffByACrash(t *testing.T) {
 	}
 }
 
+var largeBlobs = NewTable[[]byte]("blobs")
+
 // More than one transaction of a load, and records that fill many pages.
 func TestRestore_Large(t *testing.T) {
-	blobs := NewTable[[]byte]("blobs")
 	s := open(t, t.TempDir(), manual)
 	update(t, s, func(tx *Tx) {
 		for i := range uint64(300) {
-			blobs.Put(tx, Uint(i), bytes.Repeat([]byte{byte(i)}, 64<<10))
+			largeBlobs.Put(tx, Uint(i), bytes.Repeat([]byte{byte(i)}, 64<<10))
 		}
 	})
 	stream := snapshot(t, s, "")

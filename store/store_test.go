@@ -251,28 +251,30 @@ func TestStore_Remove(t *testing.T) {
 	}
 }
 
+type oldRecord struct {
+	Name string `cbor:"1,keyasint,omitempty"`
+	Gone int    `cbor:"2,keyasint,omitempty"`
+}
+
+var oldRecords = NewTable[oldRecord]("versions")
+
 func TestTable_ReadsRecordsOfOtherVersions(t *testing.T) {
-	type v1 struct {
-		Name string `cbor:"1,keyasint,omitempty"`
-		Gone int    `cbor:"2,keyasint,omitempty"`
-	}
-	type v2 struct {
+	type newRecord struct {
 		Name string   `cbor:"1,keyasint,omitempty"`
 		New  []string `cbor:"3,keyasint,omitempty"`
 	}
-	old := NewTable[v1]("versions")
-	young := &Table[v2]{space: old.space, layout: layoutOf(reflect.TypeFor[v2]())}
+	young := &Table[newRecord]{space: oldRecords.space, layout: layoutOf(reflect.TypeFor[newRecord]())}
 	s := open(t, t.TempDir(), manual)
 	update(t, s, func(tx *Tx) {
-		old.Put(tx, "a", v1{"ann", 7})
-		young.Put(tx, "b", v2{"bob", []string{"x"}})
+		oldRecords.Put(tx, "a", oldRecord{"ann", 7})
+		young.Put(tx, "b", newRecord{"bob", []string{"x"}})
 	})
 	v := s.View()
 	defer v.Close()
 	if got, _ := young.Get(v, "a"); got.Name != "ann" || got.New != nil {
 		t.Errorf("the new version reads %+v", got)
 	}
-	if got, _ := old.Get(v, "b"); got != (v1{Name: "bob"}) {
+	if got, _ := oldRecords.Get(v, "b"); got != (oldRecord{Name: "bob"}) {
 		t.Errorf("the old version reads %+v", got)
 	}
 }

@@ -146,6 +146,8 @@ func TestOpen_RefusesAnotherFormat(t *testing.T) {
 	}
 }
 
+var texts = NewTable[string]("text")
+
 // A row that goes bad under an open store stops the reader.
 func TestGet_PanicsOnABadRow(t *testing.T) {
 	s := open(t, t.TempDir(), manual)
@@ -171,10 +173,9 @@ func TestGet_PanicsOnABadRow(t *testing.T) {
 	if err := sn.Write(new(bytes.Buffer), nil); !errors.As(err, &c) || c.Table != "counters" {
 		t.Errorf("Write: %v", err)
 	}
-	text := NewTable[string]("text")
-	asNumber := &Table[int]{space: text.space, layout: layoutOf(reflect.TypeFor[int]())}
+	asNumber := &Table[int]{space: texts.space, layout: layoutOf(reflect.TypeFor[int]())}
 	update(t, s, func(tx *Tx) {
-		text.Put(tx, "k", "no number")
+		texts.Put(tx, "k", "no number")
 		corrupt(t, func() { asNumber.Get(tx, "k") })
 	})
 }
