@@ -1,6 +1,7 @@
 package blobstore
 
 import (
+	"context"
 	"flag"
 	"os"
 	"strings"
@@ -54,8 +55,23 @@ func startStore(t *testing.T, m *nodetest.Member, cfg Config, news chan struct{}
 	if err != nil {
 		t.Fatal(err)
 	}
+	awaitFirstScrub(t, s)
 	m.Node.Subscribe(func(fsm.Changes) { wake.Signal(news) })
 	return &member{id: m.Node.ID(), node: m.Node, store: s, stop: m.Stop, news: news}
+}
+
+// awaitFirstScrub waits for the scrub that a new store starts in the background. If it ran late, it
+// would move aside a copy that the test has corrupted for another reader to find.
+func awaitFirstScrub(t *testing.T, s *Store) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range wake.Every(ctx, time.Millisecond) {
+		if !s.Status().Scrub.Ended.IsZero() {
+			return
+		}
+	}
+	t.Fatal("the first scrub did not finish")
 }
 
 // eventually waits for a condition, looking again whenever something has happened in the cluster; what says what is still
