@@ -48,7 +48,10 @@ func TestServer_RequestIDs(t *testing.T) {
 // What is no request is told so; a connection on which nothing comes, or half a request, ends with a 408, which
 // clients that had opened it ahead take for its end.
 func TestServer_WhatIsNoRequest(t *testing.T) {
-	h := apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Read = 100 * time.Millisecond })
+	servers := map[int]*apitest.Server{
+		400: apitest.Start(t), // a short timeout could expire between the dial and the write
+		408: apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Read = 100 * time.Millisecond }),
+	}
 	for raw, status := range map[string]int{
 		"nonsense\r\n\r\n": 400,
 		"GET /health HTTP/1.1\r\nHost: x\r\nX-Long: " + strings.Repeat("x", 20<<10) + "\r\n\r\n": 400,
@@ -56,7 +59,7 @@ func TestServer_WhatIsNoRequest(t *testing.T) {
 		"GET /health HTTP/1.1\r\nHost: x": 408,
 	} {
 		name := raw[:min(len(raw), 40)]
-		conn, err := net.Dial("tcp", h.Handlers.Addr())
+		conn, err := net.Dial("tcp", servers[status].Handlers.Addr())
 		if err != nil {
 			t.Fatal(err)
 		}

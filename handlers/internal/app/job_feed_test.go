@@ -71,6 +71,7 @@ func TestProgress_TwiceASecondAtMost(t *testing.T) {
 	s.Next()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+	began := time.Now() // before the first event is sent, which can take long to arrive
 	go func() {
 		often := time.NewTicker(time.Millisecond)
 		defer often.Stop()
@@ -81,13 +82,11 @@ func TestProgress_TwiceASecondAtMost(t *testing.T) {
 			}
 		}
 	}()
-	s.Next()
-	began := time.Now()
-	for range 3 {
+	for range 4 {
 		s.Next()
 	}
-	if took := time.Since(began); took < 3*app.PercentPace-100*time.Millisecond {
-		t.Errorf("three more came within %v", took)
+	if took := time.Since(began); took < 3*app.PercentPace {
+		t.Errorf("four events came within %v", took)
 	}
 }
 
