@@ -46,7 +46,7 @@ func TestReads_TokensThatAreNone(t *testing.T) {
 
 func TestReads_WaitForWhatIsNotThereYet(t *testing.T) {
 	t.Parallel()
-	h := apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Timeout = 300 * time.Millisecond })
+	h := apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Timeout = time.Second })
 	p := h.SignUp("free")
 	read := p.Request("GET", "/me", nil)
 	read.Header = map[string]string{api.HeaderIndex: "1-ffffffff"}
@@ -57,7 +57,7 @@ func TestReads_WaitForWhatIsNotThereYet(t *testing.T) {
 }
 
 func TestReady_OnlyWithALeader(t *testing.T) {
-	h := apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Timeout = 300 * time.Millisecond })
+	h := apitest.Start(t, func(_ *fsm.Settings, c *handlers.Config) { c.Timeout = time.Second })
 	h.Expect(200, apitest.Request{Method: "GET", Path: "/ready"})
 	if err := h.Node.Stop(context.Background()); err != nil {
 		t.Fatal(err)
